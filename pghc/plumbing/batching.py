@@ -36,6 +36,12 @@ RECENTLY = 1.0
 #: Entries of one process in flight. More would cost time, as each hand-over between regions takes a message.
 THREADS = 2
 
+#: Seconds that appends wait for the entry in flight before they go into another one.
+STALLED = 0.5
+
+#: How long the next entry waits for callers that were just answered, as a share of the time that their entry took.
+LINGER = 1 / 6
+
 #: Entries that are settled together where a region has stalled.
 AHEAD = 64
 
@@ -255,6 +261,7 @@ class Sharing(Base):
                 for request in call.requests:
                     self._forget(request, call)
             self._room.notify_all()
+            self._arrived.notify()
         for call, its_error in failed.items():
             call.set_exception(its_error)
 
@@ -336,8 +343,8 @@ class Sharing(Base):
 class Batches(Sharing):
     """The queue in front of a writer that has ``write(requests, deadline)``.
 
-    Appends that arrive while all `THREADS` are busy are written together. Each thread waits, for at most half a second,
-    until its share of the unanswered appends has arrived, because a small entry takes as long as a large one.
+    Up to `THREADS` appends are written at once, each in its own entry. More appends share one entry, as in a group
+    commit, because a small entry takes as long as a large one.
     """
 
     def __init__(self, writer: Any) -> None:
@@ -346,6 +353,8 @@ class Batches(Sharing):
         self.steps, self.ordering = writer.steps, writer.ordering
         self.store, self.sequencer, self.log = writer.store, writer.sequencer, writer.log
         self.store.check_chain = self.check_chain
+        self._collecting = threading.Lock()
+        self._expected, self._linger_until = 0, 0.0
         hear = partial(self.hear, "housekeeping")
         with ExitStack() as stack:
             stack.callback(writer.close)
@@ -360,8 +369,24 @@ class Batches(Sharing):
 
     def _run(self) -> None:
         while not self.closed.is_set():
-            if requests := self.next_batch(0.5, parts=THREADS):
+            with self._collecting:
+                requests = self._collect()
+            if requests:
                 self._write(requests)
+
+    def _collect(self) -> list[str]:
+        """The requests of the next entry. Waits for the entry in flight, and then for its callers to append again."""
+
+        def wait(ready: Callable[[], object], timeout: float) -> bool:
+            return bool(self._arrived.wait_for(lambda: self.closed.is_set() or ready(), timeout))
+
+        with self._lock:
+            if not wait(lambda: self._queue, STALLED):
+                return []
+            wait(lambda: len(self._calls) <= THREADS or self._is_batch(BATCH, parts=1), STALLED)
+            if self._expected > THREADS:
+                wait(lambda: len(self._queue) >= self._expected, self._linger_until - time.monotonic())
+        return self.next_batch(0)
 
     def _write(self, requests: Sequence[str]) -> None:
         deadline = self.until(requests)
@@ -373,7 +398,7 @@ class Batches(Sharing):
             self.put_back(later)
             return
         if requests := self.mark_sent(requests):
-            deadline = self.until(requests)
+            began, deadline = time.monotonic(), self.until(requests)
             try:
                 rows = self.writer.write(requests, deadline)
             except BaseException as error:
@@ -381,6 +406,9 @@ class Batches(Sharing):
                 self.fail(set(requests).difference(later), error)
                 self.put_back(later, ended=True)
             else:
+                now = time.monotonic()
+                self._expected = min(len(self._calls), BATCH)
+                self._linger_until = now + LINGER * min(now - began, STALLED)
                 self.answer(rows)
 
     def _later(self, requests: Sequence[str], deadline: float) -> list[str]:
