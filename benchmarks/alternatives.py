@@ -1,165 +1,153 @@
-"""Alternatives to the lab's writers: one primary for all regions, or compare-and-set of one value.
+"""Alternatives to the lab's writers: one primary for all regions, or compare-and-set of the chain's end.
 
-Each keeps a hash chain like the lab's. Like the lab's writers, each writes all appends together that wait in a region.
-`benchmarks.etcd` has the third alternative.
+Each is a writer with a ``write``, so it gets the same clients, processes and queue as `causal`. Each stores its entries
+with their request ids. None answers a retry with its first entry. `benchmarks.etcd` has the third alternative.
 """
 
 from __future__ import annotations
 
 import json
-import statistics
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
-from uuid import uuid4
 
-from kazoo.client import KazooClient
-from kazoo.exceptions import BadVersionError
 from psycopg import sql
 
+from pghc.arguments import remaining
 from pghc.chain import ROOT, Row, extend
 from pghc.cluster.mesh import subscription
+from pghc.errors import Unavailable
+from pghc.log import Entry
+from pghc.sequencer import Sequencer
 from pghc.store import Reader
 from pghc.topology import View
-from pghc.verify.hashchain import verify_chain
-from pghc.zookeeper import connect
+from pghc.writer import Base, Step, may_have_happened, no_step
 
-#: Appends this many entries from one region; returns them if the alternative does not keep them itself.
-Append = Callable[[int], list[Row]]
+EMPTY = Row(0, "", ROOT)
 
 ONE_PRIMARY = """
-create or replace function public.bench_append(node text, requests uuid[]) returns void language plpgsql as $$
+create function public.bench_append(node text, requests uuid[]) returns setof public.chain language plpgsql as $$
 declare
   c pghc.cursor;
-  request uuid;
+  n int := cardinality(requests);
+  zk_ids bigint[];
+  hashes text[];
 begin
-  foreach request in array requests loop
-    select * into c from pghc.cursor for update;
-    perform pghc.insert(c.zk_id + 1, node, md5((c.zk_id + 1)::text || node || c.hash), request, c.chain);
+  select * into c from pghc.cursor for update;
+  for i in 1..n loop
+    zk_ids[i] := c.zk_id + i;
+    hashes[i] := md5(zk_ids[i] || node || coalesce(hashes[i - 1], c.hash));
   end loop;
+  perform pghc.apply(c.chain, c.position, c.zk_id, c.position + 1, zk_ids[n], hashes[n],
+                     zk_ids, array_fill(node, array[n]), hashes, requests, array_fill(c.position + 1, array[n]));
+  return query select u.zk_id, node, u.hash from unnest(zk_ids, hashes) u (zk_id, hash);
 end $$"""
 
 
-@dataclass
-class Measured:
-    """Appends of all regions together."""
+class OnePrimary(Base):
+    """All regions write to the central region's primary. Use it within `one_primary`."""
 
-    seconds: float
-    latencies_ms: list[float] = field(default_factory=list)
-    rows: list[Row] = field(default_factory=list)
+    def __init__(self, view: View, step: Step = no_step) -> None:
+        super().__init__(view, step)
+        self.home = self._resources.enter_context(Reader(view, view.primary(view.topology.central), timeout=20))
+        with self.home.connection("connect"), self.home.connection("connect"):  # before the time is measured
+            pass
 
-    @property
-    def rate(self) -> float:
-        return len(self.latencies_ms) / self.seconds
-
-    def latency_ms(self, quantile: float) -> float:
-        ordered = sorted(self.latencies_ms)
-        return ordered[int(quantile * (len(ordered) - 1))] if ordered else float("nan")
-
-    @property
-    def valid(self) -> bool:
-        return verify_chain(sorted(self.rows)).valid is True
-
-
-def measure(appends: Mapping[str, Append], clients: int, seconds: float) -> Measured:
-    """Let ``clients`` clients per region append. Each sends its next append as soon as it has the answer to the last.
-
-    All appends of a region wait for the same answer, so they always form one batch, and one thread can send it.
-    """
-    measured, errors = Measured(seconds), list[Exception]()
-    end = time.monotonic() + seconds
-
-    def work(append: Append) -> None:
-        try:
-            while (began := time.monotonic()) < end:
-                rows = append(clients)
-                took = 1000 * (time.monotonic() - began)
-                measured.rows += rows
-                measured.latencies_ms += [took] * clients
-        except Exception as error:
-            errors.append(error)
-
-    threads = [threading.Thread(target=work, args=(append,)) for append in appends.values()]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    if errors:
-        raise errors[0]
-    return measured
+    def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
+        with self.home.connection("append", writes=True, timeout=remaining(deadline)) as connection:
+            query = "select * from public.bench_append(%s, %s::uuid[])"
+            # To prepare the statement would take another round trip
+            rows = connection.execute(query, (self.home.node, list(requests)), prepare=False)
+            return dict(zip(requests, map(Row._make, rows), strict=True))
 
 
 @contextmanager
-def one_primary(views: Mapping[str, View], home: str) -> Iterator[dict[str, Append]]:
-    """One primary in ``home`` for all regions. A commit waits until half of the others have it on disk."""
-    run = _admin(views[home], f"{home}-primary")
+def one_primary(views: Mapping[str, View], home: str) -> Iterator[None]:
+    """Let each commit in ``home`` wait until half of the other regions have it."""
+
+    def run(region: str, *statements: object) -> None:
+        with Reader(views[region], views[region].primary(), admin=True, timeout=30) as reader:
+            run_sql(reader, *statements)
+
     standbys = f'ANY {len(views) // 2} ("{subscription(home)}")'  # the name of the other primaries' connections
     with ExitStack() as stack:
-        run(ONE_PRIMARY)
-        stack.callback(run, "drop function public.bench_append(text, uuid[])")
-        run(f"alter system set synchronous_standby_names = '{standbys}'", "select pg_reload_conf()")
-        stack.callback(run, "alter system reset synchronous_standby_names", "select pg_reload_conf()")
-        for name, view in views.items():  # subscribers confirm at once, not some seconds later
-            if name != home:
-                subscriber = _admin(view, f"{name}-primary")
-                change = sql.SQL("alter subscription {} set (synchronous_commit = {})")
-                subscriber(change.format(sql.Identifier(subscription(home)), "on"))
-                stack.callback(subscriber, change.format(sql.Identifier(subscription(home)), "off"))
-
-        def append(reader: Reader, count: int) -> list[Row]:
-            with reader.connection("append", writes=True) as connection:
-                requests = [str(uuid4()) for _ in range(count)]
-                connection.execute("select public.bench_append(%s, %s::uuid[])", (reader.node, requests))
-            return []
-
-        readers = {name: Reader(view, f"{home}-primary", timeout=20) for name, view in views.items()}
-        for reader in readers.values():
-            stack.callback(reader.close)
-            append(reader, 1)  # connects
-        yield {name: lambda count, reader=reader: append(reader, count) for name, reader in readers.items()}  # type: ignore[misc]
+        run(home, ONE_PRIMARY)
+        stack.callback(run, home, "drop function public.bench_append(text, uuid[])")
+        run(home, f"alter system set synchronous_standby_names = '{standbys}'", "select pg_reload_conf()")
+        stack.callback(run, home, "alter system reset synchronous_standby_names", "select pg_reload_conf()")
+        change = sql.SQL("alter subscription {} set (synchronous_commit = {})")
+        for name in views.keys() - {home}:  # subscribers confirm at once, not some seconds later
+            run(name, change.format(sql.Identifier(subscription(home)), "on"))
+            stack.callback(run, name, change.format(sql.Identifier(subscription(home)), "off"))
+        yield
 
 
-def _admin(view: View, node: str) -> Callable[..., None]:
-    def run(*statements: object) -> None:
-        with (
-            Reader(view, node, admin=True, timeout=30) as reader,
-            reader.connection("bench", writes=True) as connection,
-        ):
-            for statement in statements:
-                connection.execute(statement)  # type: ignore[call-overload]
-
-    return run
+def run_sql(reader: Reader, *statements: object) -> None:
+    with reader.connection("bench", writes=True) as connection:
+        for statement in statements:
+            connection.execute(statement)  # type: ignore[call-overload]
 
 
-@contextmanager
-def zookeeper(views: Mapping[str, View]) -> Iterator[dict[str, Append]]:
-    """The end of the chain in one node of ZooKeeper. A writer that loses the compare-and-set reads and tries again."""
-    path = f"/pghc/bench-{uuid4()}"
-    with ExitStack() as stack:
-        clients = {name: connect(view) for name, view in views.items()}
-        for client in clients.values():
-            stack.callback(client.end)
-        next(iter(clients.values())).create(path, json.dumps([0, "", ROOT]).encode())
-        for client in clients.values():
-            client.sync(path)
+class CompareAndSet(Base, ABC):
+    """One transaction moves the chain's end and stores the batch. A writer that comes second tries again."""
 
-        def append(client: KazooClient, region: str, count: int) -> list[Row]:
-            while True:
-                data, stat = client.get(path)
-                rows = list(extend(Row(*json.loads(data)), [f"{region}-primary"] * count))
-                try:
-                    client.set(path, json.dumps(rows[-1]).encode(), stat.version)
-                except BadVersionError:
-                    continue
-                return rows
+    sequencer: Sequencer
 
-        yield {
-            name: lambda count, client=client, name=name: append(client, name, count)  # type: ignore[misc]
-            for name, client in clients.items()
-        }
+    def __init__(self, view: View, step: Step = no_step) -> None:
+        super().__init__(view, step)
+        self._turn = threading.Lock()  # the queue's threads would only compete with each other
+
+    def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
+        batch = Entry(self.node_id, tuple(requests)).encode()
+        with self._turn, may_have_happened(self.node_id, "compare and set"):
+            while time.monotonic() < deadline:
+                last, version = self.end()
+                rows = list(extend(last, [self.node_id] * len(requests)))
+                if self.swap(version, rows[-1], batch):
+                    return dict(zip(requests, rows, strict=True))
+        what = f"{self.node_id}: other regions won every compare-and-set, nothing was written"
+        raise Unavailable(what, "Try again", node=self.node_id)
+
+    def verdict(self, acknowledged: int) -> str:
+        """Recompute the chain from the stored batches. It must reach the stored end and lack no append."""
+        entries = [Entry.decode(batch) for batch in self.batches()]
+        rows = [EMPTY, *extend(None, (entry.node_id for entry in entries for _ in entry.requests))]
+        if rows[-1] != self.end()[0]:
+            return "invalid: the batches do not lead to the chain's end"
+        return "valid" if rows[-1].zk_id >= acknowledged else "invalid: acknowledged appends are missing"
+
+    @abstractmethod
+    def end(self) -> tuple[Row, int]:
+        """The last entry and its version, as far as this region knows."""
+
+    @abstractmethod
+    def swap(self, version: int, last: Row, batch: bytes) -> bool:
+        """Store the batch and its last entry, if the end still has this version."""
+
+    @abstractmethod
+    def batches(self) -> list[bytes]:
+        """All stored batches, in order."""
 
 
-def median(values: list[float]) -> float:
-    return statistics.median(values) if values else float("nan")
+class ZooKeeper(CompareAndSet):
+    """The chain's end is a node, and the batches are its children."""
+
+    def __init__(self, view: View, step: Step = no_step) -> None:
+        super().__init__(view, step)
+        self.client, self.path = self.sequencer.client, f"/pghc/bench-{self.store.cursor().chain}"
+        self.client.ensure_path_async(self.path).get(timeout=20)
+
+    def end(self) -> tuple[Row, int]:
+        data, stat = self.client.get_async(self.path).get(timeout=20)
+        return Row(*json.loads(data)) if data else EMPTY, stat.version
+
+    def swap(self, version: int, last: Row, batch: bytes) -> bool:
+        transaction = self.client.transaction()
+        transaction.set_data(self.path, json.dumps(last).encode(), version)
+        transaction.create(f"{self.path}/{version}", batch)
+        return isinstance(transaction.commit_async().get(timeout=20)[-1], str)
+
+    def batches(self) -> list[bytes]:
+        return [self.client.get_async(f"{self.path}/{n}").get(timeout=20)[0] for n in range(self.end()[1])]

@@ -8,16 +8,13 @@ from __future__ import annotations
 
 import argparse
 import json
-import shutil
 import statistics
-import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, dataclass
-from itertools import cycle, groupby, islice
+from itertools import cycle, groupby, islice, product
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -29,16 +26,18 @@ from rich.text import Text
 from pghc.chain import Row, extend
 from pghc.cli import interrupts, terminal
 from pghc.cluster.local.embedded import Embedded
-from pghc.cluster.mesh import subscription
+from pghc.cluster.mesh import subscription, wait_for_mesh
 from pghc.cluster.topologies import load
 from pghc.lab import plots
 from pghc.sequencer import Entry, Sequencer
 from pghc.store import Reader, Store
 from pghc.topology import Topology
 from pghc.workload import chains, runs
+from pghc.workload.clients import Settings
 from pghc.writers import open_writer
 
-from . import alternatives
+from . import alternatives, etcd, etcd_servers
+from .alternatives import run_sql
 
 
 @dataclass
@@ -53,6 +52,8 @@ class Line:
     p99: float | None = None
     by_region: dict[str, float] | None = None
     note: str = ""
+    appends: dict[str, int] | None = None  # acknowledged, by region
+    slowest: float | None = None  # appends per second in the region with the fewest
 
 
 class Bench:
@@ -175,24 +176,30 @@ class Bench:
 
     def loaded(self, name: str, clients: int, in_flight: int = 0) -> Line:
         """``clients`` clients per region with one append in flight each, or one client with ``in_flight`` appends."""
-        many = in_flight or clients
-        self.say(f"{name}: {many} in flight per region")
+        self.say(f"{name}: {in_flight or clients} in flight per region")
+        self.begin_chain()
+        run = self.run(name, clients, in_flight)
         exact = name in ("causal", "broadcast")
-        run = runs.run(
-            self.backend,
-            name,
-            clients=clients,
-            seconds=self.seconds,
-            keep_history=False,
-            timeout=20,
-            in_flight=in_flight,
-        )
-        verdict = self.verdict(run.appends + run.unknown if exact else None)
+        return self.line(name, in_flight or clients, run, self.verdict(run.appends + run.unknown if exact else None))
+
+    def begin_chain(self) -> None:
+        chains.begin_chain(list(self.views.values()))
+        wait_for_mesh(list(self.views.values()))
+
+    def run(self, writer: str, clients: int, in_flight: int = 0) -> runs.Run:
+        """The same clients for every writer and alternative."""
+        load = Settings(clients=clients, seconds=self.seconds, timeout=20, in_flight=in_flight)
+        return runs.run(self.backend, writer, fresh=False, keep_history=False, **load)
+
+    def line(self, name: str, many: int, run: runs.Run, verdict: str) -> Line:
         line = Line(name, f"{many} x {len(self.views)}", verdict, note=f"{run.failed + run.unknown} errors")
         if verdict == "valid":
-            line.rate, line.p50, line.p99 = run.rate, run.latency_ms(0.5), run.latency_ms(0.99)
+            # Not `run.rate`: it includes the wait for the last appends, which is long where regions starve
+            rates = [(run.acknowledged[region] - run.late[region]) / self.seconds for region in self.views]
+            line.rate, line.p50, line.p99 = sum(rates), run.latency_ms(0.5), run.latency_ms(0.99)
             line.by_region = {region: round(run.latency_ms(0.5, region), 1) for region in self.views}
-            if run.caught_up_seconds is not None:
+            line.appends, line.slowest = run.acknowledged, min(rates)
+            if name in WRITERS and run.caught_up_seconds is not None:
                 line.note += f"; all regions equal {run.caught_up_seconds:.2f} s after the end"
         return line
 
@@ -218,30 +225,31 @@ class Bench:
     def alternative(self, name: str, clients: int) -> Line:
         """One of `ALTERNATIVES`, with ``clients`` clients per region."""
         self.say(f"{name}: {clients} in flight per region")
-        many = f"{clients} x {len(self.views)}"
-        if name == ETCD:
-            if not shutil.which("etcd"):
-                return Line(name, many, "not measured", note="etcd is not installed (Debian: etcd-server)")
-            options = ["--seconds", str(self.seconds), "--clients", str(clients)]
-            command = [sys.executable, "-m", f"{__package__}.etcd", *options]
-            found = json.loads(subprocess.run(command, check=True, capture_output=True, timeout=120).stdout)
-            return Line(name, many, "valid" if found["valid"] else "invalid", found["rate"], found["p50"], found["p99"])
+        if name == ETCD and (why := etcd_servers.obstacle(self.topology)):
+            return Line(name, f"{clients} x {len(self.views)}", "not measured", note=why)
+        self.begin_chain()
         if name == ONE_PRIMARY:
-            chains.begin_chain(list(self.views.values()))
-            with alternatives.one_primary(self.views, self.topology.central) as appends:
-                measured = alternatives.measure(appends, clients, self.seconds)
-            verdict = self.verdict()
-        else:
-            with alternatives.zookeeper(self.views) as appends:
-                measured = alternatives.measure(appends, clients, self.seconds)
-            verdict = "valid" if measured.valid else "invalid"
-        return Line(name, many, verdict, measured.rate, measured.latency_ms(0.5), measured.latency_ms(0.99))
+            with alternatives.one_primary(self.views, self.topology.central):
+                run = self.run(f"{alternatives.__name__}:OnePrimary", clients)
+            return self.line(name, clients, run, self.verdict(run.appends + run.unknown))
+        view, kind = self.views[self.leader], etcd.Etcd if name == ETCD else alternatives.ZooKeeper
+        with etcd.members(view) if name == ETCD else nullcontext():
+            run = self.run(f"{kind.__module__}:{kind.__name__}", clients)
+            with kind(view) as stored:
+                return self.line(name, clients, run, stored.verdict(run.appends))
 
 
-def run_sql(reader: Reader, *statements: object) -> None:
-    with reader.connection("bench", writes=True) as connection:
-        for statement in statements:
-            connection.execute(statement)  # type: ignore[call-overload]
+@contextmanager
+def own_cluster(topology: Topology) -> Iterator[Embedded]:
+    """A running cluster that is deleted at the end."""
+    with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
+        backend = Embedded(directory, topology, owner=True)
+        try:
+            backend.up()
+            yield backend
+        finally:
+            with interrupts.held():
+                backend.down(purge=True)
 
 
 def timed(work: Callable[[], object]) -> float:
@@ -275,18 +283,11 @@ def main() -> None:
     def say(text: str) -> None:
         terminal.err.print(f"  {text}", style="dim", markup=False)
 
-    with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(directory, load(arguments.topology) if arguments.topology else None, owner=True)
-        try:
-            began = time.monotonic()
-            backend.up()
-            cold = time.monotonic() - began
-            memory = backend.status().memory / 2**20
-            bench = Bench(backend, arguments.seconds or (2.0 if arguments.quick else 5.0), say)
-            report = measure(bench, quick=arguments.quick) | {"start_s": cold, "memory_mb": memory}
-        finally:
-            with interrupts.held():
-                backend.down(purge=True)
+    began = time.monotonic()
+    with own_cluster(load(arguments.topology)) as backend:
+        start = {"start_s": time.monotonic() - began, "memory_mb": backend.status().memory / 2**20}
+        bench = Bench(backend, arguments.seconds or (2.0 if arguments.quick else 5.0), say)
+        report = measure(bench, quick=arguments.quick) | start
     show(report)
     if arguments.json:
         arguments.json.write_text(json.dumps(report, indent=1, default=asdict) + "\n")
@@ -348,9 +349,7 @@ def show(report: dict[str, Any]) -> None:
     """Print the comparison, then the details."""
     limits, out = report["limits"], terminal.out
     terminal.put_table(comparison(report["lines"]))
-    out.print(
-        "In each region, appends that wait together are written together, by the writers and by the alternatives."
-    )
+    out.print("Clients are per region. All but locked write the appends that wait in a region together.")
     out.print()
     table = terminal.table("raw limits", "", "of which the links take")
     for region, value in limits["create_ms"].items():
@@ -382,19 +381,21 @@ def show(report: dict[str, Any]) -> None:
 
 def comparison(lines: Sequence[Line]) -> Table:
     """Appends per second of each writer and alternative. Each row has one number of clients, and names the fastest."""
-    table = terminal.table("appends/s", *WRITERS, *ALTERNATIVES, "fastest")
+    table = terminal.table("appends/s in", "clients", *WRITERS, *ALTERNATIVES, "fastest")
     for column in table.columns[1:-1]:
         column.justify = "right"
-    for clients in CLIENTS:
+    for (where, field), clients in product((("all regions", "rate"), ("slowest region", "slowest")), CLIENTS):
         same = {line.name: line for line in lines if line.in_flight.startswith(f"{clients} x ")}
-        rates = {name: line.rate for name, line in same.items() if line.verdict == "valid" and line.rate}
-        if not rates:
+        rates = {name: rate for name, line in same.items() if (rate := getattr(line, field)) is not None}
+        if not any(rates.values()):
             continue
         cells = [f"{rates[name]:,.{0 if rates[name] >= 100 else 1}f}" if name in rates else "-"
                  for name in (*WRITERS, *ALTERNATIVES)]  # fmt: skip
         first, *others = sorted(rates, key=rates.__getitem__, reverse=True)
-        fastest = f"{first}, {rates[first] / rates[others[0]]:.1f} x {others[0]}" if others else first
-        table.add_row(f"{clients} client{'s' * (clients > 1)} per region", *cells, fastest)
+        fastest = (
+            f"{first}, {rates[first] / rates[others[0]]:.1f} x {others[0]}" if others and rates[others[0]] else first
+        )
+        table.add_row(where, str(clients), *cells, fastest)
     return table
 
 

@@ -21,7 +21,7 @@ from functools import partial
 from pghc.errors import PghcError, Unavailable, raised
 from pghc.topology import View
 from pghc.verify.history import Recorder
-from pghc.workload.clients import Job, RegionClients
+from pghc.workload.clients import COUNTS, Job, RegionClients
 from pghc.writers import Base, Writer, open_writer
 from pghc.zookeeper import Client
 
@@ -102,7 +102,7 @@ def main() -> None:
             ended.set()
             if recorder:
                 recorder.flush()
-            counts = {name: clients.counts[name] for name in ("ok", "fail", "info", "reads")}
+            counts = {name: clients.counts[name] for name in COUNTS}
             common = dict(clients.errors.most_common(20))
             result = {**counts, "seconds": seconds, "errors": common, "latencies_ms": list(clients.latencies)}
             _say(word="finished", counts=counts, result=result)

@@ -32,6 +32,10 @@ LATENCIES = 100_000
 GROUP = 100
 
 
+#: The counts in a job's result. "late": those of "ok" that were acknowledged after the run's time was over.
+COUNTS = ("ok", "fail", "info", "reads", "late")
+
+
 class Settings(TypedDict, total=False):
     """What the clients of a run do."""
 
@@ -181,6 +185,8 @@ class RegionClients:
         took = 1000 * (time.monotonic() - asked)
         with self.lock:
             self.counts["ok"] += times
+            if time.monotonic() > self.end:
+                self.counts["late"] += times
             if len(self.latencies) < LATENCIES:
                 self.latencies.append(took)
             elif (place := self.random.randrange(self.counts["ok"])) < LATENCIES:

@@ -20,7 +20,7 @@ from typing import Any, Self
 from pghc.cluster.surroundings import python_environment
 from pghc.errors import ClusterError
 from pghc.verify import history
-from pghc.workload.clients import Job
+from pghc.workload.clients import COUNTS, Job
 from pghc.workload.crew import Crew
 from pghc.writers import writer_class
 
@@ -107,7 +107,7 @@ class ClientProcesses(Crew):
             total["seconds"] += lives[-1].began - lives[0].began
             for process in lives[:-1]:
                 counts, latencies = process.known()
-                for name in ("ok", "fail", "info", "reads"):
+                for name in COUNTS:
                     total[name] += counts[name]
                 total["latencies_ms"] = [*latencies, *total["latencies_ms"]]
             totals.append((lives[-1].job.view.region, total))

@@ -27,6 +27,7 @@ class Run:
 
     ``caught_up_seconds``: how long after the last answer all regions had the same chain, or None if they had not.
     ``behind``: each region that still lacked entries of the others, and what its servers say about it.
+    ``late``: how many of each region's acknowledged appends were still in flight when the time was over.
     """
 
     writer: str
@@ -40,6 +41,7 @@ class Run:
     latencies_ms: dict[str, array[float]] = field(repr=False)
     caught_up_seconds: float | None = None
     behind: dict[str, str] = field(default_factory=dict)
+    late: dict[str, int] = field(default_factory=dict)
 
     @property
     def appends(self) -> int:

@@ -188,10 +188,11 @@ def _result(
     behind: dict[str, str],
 ) -> Run:
     latencies = {region: array("d") for region, _ in results}
-    acknowledged = dict.fromkeys(latencies, 0)
+    acknowledged, late = dict.fromkeys(latencies, 0), dict.fromkeys(latencies, 0)
     for region, numbers in results:
         latencies[region].extend(numbers["latencies_ms"])
         acknowledged[region] += numbers["ok"]
+        late[region] += numbers["late"]
     return Run(
         writer,
         max(numbers["seconds"] for _, numbers in results),
@@ -204,4 +205,5 @@ def _result(
         latencies_ms=latencies,
         caught_up_seconds=None if settled.since is None else max(settled.since - ended, 0.0),
         behind=behind,
+        late=late,
     )

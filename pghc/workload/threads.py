@@ -12,7 +12,7 @@ from pghc.chain import Row
 from pghc.errors import Indefinite, PghcError
 from pghc.topology import View
 from pghc.verify.history import Recorder
-from pghc.workload.clients import Job, RegionClients
+from pghc.workload.clients import COUNTS, Job, RegionClients
 from pghc.workload.crew import Crew
 from pghc.writers import Base, Writer
 
@@ -64,7 +64,7 @@ class ClientThreads(Crew):
         return [
             (
                 group.region,
-                {name: group.counts[name] for name in ("ok", "fail", "info", "reads")}
+                {name: group.counts[name] for name in COUNTS}
                 | {"seconds": self._seconds[group.region], "errors": group.errors, "latencies_ms": group.latencies},
             )
             for group in self._groups

@@ -20,9 +20,9 @@ LINES = [
     Line("naive", "16 x 3", "invalid: 1234 entries offend", note="0 errors"),
     Line("broadcast", "1", "valid", 7.9, 94.1, 223.0, {"us-east": 94.1, "eu-west": 90.0, "ap-south": 217.4}),
     Line("broadcast", "10000 x 3", "valid", 58148.2, 482.0, 888.1, note="0 errors; all regions equal 0.31 s after it"),
-    Line("causal", "16 x 3", "valid", 312.5, 150.0, 410.2, note="0 errors"),
-    Line("broadcast", "16 x 3", "valid", 625.0, 90.0, 200.0, note="0 errors"),
-    Line("ZooKeeper", "16 x 3", "valid", 250.0, 190.0, 600.0),
+    Line("causal", "16 x 3", "valid", 312.5, 150.0, 410.2, note="0 errors", slowest=100.0),
+    Line("broadcast", "16 x 3", "valid", 625.0, 90.0, 200.0, note="0 errors", slowest=80.0),
+    Line("ZooKeeper", "16 x 3", "valid", 250.0, 190.0, 600.0, slowest=0.0),
     Line("etcd", "16 x 3", "not measured", note="etcd is not installed (Debian: etcd-server)"),
 ]
 REPORT = {
@@ -51,9 +51,10 @@ def test_no_value_is_cut_however_narrow_the_terminal(width: int, monkeypatch: py
 
 def test_the_comparison_names_the_fastest_valid_one_for_each_number_of_clients() -> None:
     table = comparison(LINES)
-    assert [list(column.cells) for column in table.columns if column.header in ("appends/s", "causal", "fastest")] == [
-        ["16 clients per region"], ["312"], ["broadcast, 2.0 x causal"],
-    ]  # fmt: skip
+    assert list(zip(*(column.cells for column in table.columns), strict=True)) == [
+        ("all regions", "16", "-", "312", "625", "-", "-", "250", "broadcast, 2.0 x causal"),
+        ("slowest region", "16", "-", "100", "80.0", "-", "-", "0.0", "causal, 1.2 x broadcast"),
+    ]
 
 
 def test_only_writers_with_as_much_in_flight_stand_together() -> None:
