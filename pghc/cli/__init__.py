@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from typing import NoReturn
 
@@ -11,6 +12,7 @@ def main() -> NoReturn:
     from pghc.cli import interrupts
 
     interrupts.install()
+    gc.set_threshold(50_000)  # else garbage collection takes a fifth of the time of all imports
     try:
         with interrupts.held():  # an exception amid an import may become another one
             from pghc.cli import commands

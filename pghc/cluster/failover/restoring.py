@@ -59,7 +59,8 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
         if unsettled:
             settle(servers, unsettled, say)
         elif len(here) == len(topology.names):
-            attempt(begin, ([servers.view(name) for name in topology.names],), say)
+            names = sorted(topology.names, key=lambda name: name != topology.central)  # the first one asks ZooKeeper
+            attempt(begin, ([servers.view(name) for name in names],), say)
 
         def to_copy(view: View, primary: str) -> list[str]:
             lineage = _lineage(view, primary)

@@ -346,6 +346,7 @@ class Deployment:
             if not await self._take(kept, programs, template, log):
                 await self._make_template(programs, template, log)
                 await self._keep(template, kept, log)
+                await self._set_passwords(programs, template, log)
         await together(self._copy_tree(template, self.data / node.name, log) for node in nodes[1:])
         template.rename(self.data / nodes[0].name)
         for node in nodes:
@@ -391,7 +392,11 @@ class Deployment:
             settings.APPLICATION: who.password,
             settings.REPLICATOR: self._cluster.replicator_password,
         }
-        self._write(orders, "".join(f"alter role {role} password '{word}'\n" for role, word in passwords.items()))
+        statements = [f"alter role {role} password '{word}'\n" for role, word in passwords.items()]
+        # Servers log in to each other often, and a random password needs no slow hash. The other roles keep the default
+        # number of rounds, because some drivers demand it
+        statements.insert(-1, "set scram_iterations = 1\n")
+        self._write(orders, "".join(statements))
         # Without a server that listens. A statement that fails is not logged, because it has a password
         single = '"$1" --single -D "$2" -c log_min_error_statement=panic postgres < "$3"'
         try:
@@ -555,7 +560,7 @@ class Deployment:
                     node=node.name,
                 )
             await asyncio.sleep(pause)
-            pause = min(1.5 * pause, 0.2)  # each question slows down the starting servers
+            pause = min(1.5 * pause, 0.08)  # each question slows down the starting servers
 
     async def wait_for_streams(self, region: str, running: Collection[str], *, between_regions: bool = True) -> None:
         """Wait until every running replica and every other running primary reads this region's primary."""

@@ -163,14 +163,15 @@ class Embedded:
             stopped = [NodeStatus(node.name, node.region, node.role, "stopped", False) for node in nodes.values()]
             return Status(self.name, str(self.directory), False, stopped, [])
         known = self._ask("nodes")
-        memory = processes.memory_of_trees(each["pid"] for each in known if each["pid"])
+        views = {name: self.view(name) for name in topology.names}
         with ThreadPoolExecutor(len(nodes)) as pool:
             parts = [losses.in_its_part(topology.node(each["name"]), each["primary"]) for each in known]
-            statuses = list(pool.map(self._node_status, parts, known, (memory.get(each["pid"], 0) for each in known)))
+            probed = pool.map(self._node_status, parts, known, (views[node.region] for node in parts))
+            memory = processes.memory_of_trees(each["pid"] for each in known if each["pid"])
+            statuses = [replace(status, memory=memory.get(status.pid or 0, 0)) for status in probed]
         remedies = [each["remedy"] for each in known if each["lack"]]
         remedy = {"remedy": losses.summary(remedies)} if remedies else {}
         answering = {status.name for status in statuses if status.accessible}
-        views = [view for view in map(self.view, topology.names) if view.primary() in answering]
         own = sum(processes.memory(supervisor[each]) for each in ("pid", "guard"))
         return Status(
             self.name,
@@ -181,7 +182,7 @@ class Embedded:
             own + sum(status.memory for status in statuses),
             supervisor["up_seconds"],
             cluster.durable,
-            forked=is_forked(views),
+            forked=is_forked([view for view in views.values() if view.primary() in answering]),
             **remedy,
         )
 
@@ -388,11 +389,11 @@ class Embedded:
 
     # Status of one node
 
-    def _node_status(self, node: Node, known: dict[str, Any], memory: int) -> NodeStatus:
-        address = self.view(node.region).addresses[node.name]
+    def _node_status(self, node: Node, known: dict[str, Any], view: View) -> NodeStatus:
+        address = view.addresses[node.name]
         accessible, detail = False, ""
         if known["state"] == "running":
-            accessible, detail = probe(node, self.view(node.region), PROBE)
+            accessible, detail = probe(node, view, PROBE)
         elif known["state"] == "stopped":
             detail = f"exit code {known['exit_code']}"
         if known["lack"]:
@@ -405,7 +406,7 @@ class Embedded:
             accessible,
             address.port,
             known["pid"],
-            memory,
+            0,
             detail,
             known["lack"],
         )

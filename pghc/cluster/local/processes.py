@@ -111,8 +111,11 @@ class Processes:
         Three API nodes then need half the memory. A fork keeps this process's environment. Raises `ImportError`.
         """
         if _libc:  # elsewhere, forking without exec is not safe
-            importlib.import_module(module)
-            gc.collect()
+            gc.disable()  # imports leave little garbage, and looking for it takes a fifth of their time
+            try:
+                importlib.import_module(module)
+            finally:
+                gc.enable()
             gc.freeze()  # else a collection in the child would copy every page
             self._preloaded.add(module)
 
