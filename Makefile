@@ -2,6 +2,8 @@
 .DEFAULT_GOAL := help
 .PHONY: help demo lab watch test check slow bench kind site course fix clean
 COURSE := course
+# Packages are installed without bytecode. With this variable, every process would compile them again
+unexport PYTHONDONTWRITEBYTECODE
 # Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster
 PROCESSES := 4
 PYTEST = .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder

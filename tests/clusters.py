@@ -14,6 +14,7 @@ from pghc.cluster import Backend, NodeStatus
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.topologies import load
 from pghc.errors import PghcError
+from pghc.store import Primary
 from pghc.topology import Topology, View
 from pghc.workload import chains
 
@@ -56,12 +57,25 @@ def near() -> Topology:
     return replace(topology, delays_ms={pair: delay / 8 for pair, delay in topology.delays_ms.items()})
 
 
+def _cheapen_logins(backend: Backend) -> None:
+    """Hash the same passwords with one round instead of 4,096: the tests open thousands of connections."""
+    for view in map(backend.view, backend.topology.names):
+        with Primary(view, admin=True, timeout=60) as primary, primary.connection("hash passwords") as connection:
+            connection.execute("set scram_iterations = 1")
+            for role, password in (
+                ("pghc", view.credentials.password),
+                ("pghc_admin", view.credentials.admin_password),
+            ):
+                connection.execute(f"alter role {role} password '{password}'".encode())
+
+
 @contextmanager
 def embedded(temporary: pytest.TempPathFactory, name: str, topology: Topology | None = None) -> Iterator[Embedded]:
     """An embedded cluster, with the lab's own topology by default. It dies with this process, however that ends."""
     backend = Embedded(temporary.mktemp(name), topology, owner=True)
     try:
         backend.up()
+        _cheapen_logins(backend)
         yield backend
     finally:
         backend.down(purge=True)

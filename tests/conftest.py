@@ -13,7 +13,7 @@ from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
-from clusters import embedded
+from clusters import begun, embedded
 
 from pghc.cluster import CanPartition, CanPause, default_directory
 from pghc.cluster.kubernetes.kind import Kind, cluster_name, environment
@@ -81,6 +81,8 @@ def left_healed(running_cluster: Embedded) -> Iterator[None]:
     """After the last test of a file, which may be followed by a lesson."""
     yield
     _heal(running_cluster)
+    if running_cluster.status().forked:  # replication would restart five times per second during the next tests
+        begun(running_cluster)
 
 
 @pytest.fixture

@@ -6,6 +6,8 @@ RUN apt-get update -qq \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 10001 --user-group --no-create-home pghc
 COPY packages /usr/lib/python3/dist-packages/
+# A pod cannot write bytecode, and would compile every module at each start
+RUN python3 -m compileall -q -j 0 /usr/lib/python3/dist-packages
 USER 10001:10001
 ENV PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 ENTRYPOINT ["python3", "-m"]
