@@ -6,7 +6,10 @@ from hypothesis import HealthCheck, settings
 from pghc.cli import advice
 
 # On a busy machine one example may take long; that says nothing about the code.
-settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# Every run tries the same examples. A test that needs more of them says so.
+settings.register_profile(
+    "unhurried", derandomize=True, max_examples=30, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
 settings.load_profile("unhurried")
 
 

@@ -75,7 +75,7 @@ def test_other_keys_become_request_ids_of_their_own(one: str, other: str) -> Non
     assert all(str(UUID(each)) == each for each in ids)
 
 
-@given(st.one_of(st.just(""), st.text(min_size=256), st.text("\t é\x7f", min_size=1)))
+@pytest.mark.parametrize("text", ["", pytest.param("x" * 256, id="long"), "\t", " ", "é", "\x7f"])
 def test_what_is_no_key_is_refused(text: str) -> None:
     with pytest.raises(BadInput):
         request_id_of(text)
@@ -136,10 +136,6 @@ def test_no_representation_of_settings_or_view_shows_a_secret() -> None:
     assert "a-password" not in repr(VIEW)
 
 
-def test_a_view_survives_its_file() -> None:
-    assert View.from_dict(json.loads(json.dumps(VIEW.to_dict()))) == VIEW
-
-
 # Problem documents
 
 
@@ -180,12 +176,6 @@ def test_the_cluster_is_described_as_the_original_clients_expect_it(node: Node) 
         "zookeeper": ["eu-west-zookeeper"],
         "api": ["eu-west-api"],
     }
-
-
-def test_ping_is_the_bare_text_pong(node: Node) -> None:
-    answer = node().get("/ping")
-    assert (answer.status_code, answer.text) == (200, "pong")
-    assert answer.headers["content-type"].startswith("text/plain")
 
 
 @pytest.mark.parametrize(

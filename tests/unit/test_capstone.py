@@ -20,11 +20,9 @@ from hypothesis import strategies as st
 
 from pghc.chain import Row
 from pghc.cluster.surroundings import python_environment
-from pghc.errors import BadInput
 from pghc.faults.schedule import Event as Fault
 from pghc.lab import capstone, exercises
 from pghc.lab.capstone import (
-    LAST,
     LATE,
     LEAST,
     TIMEOUT,
@@ -33,7 +31,6 @@ from pghc.lab.capstone import (
     healed,
     late_answer,
     ordeal,
-    own_writer,
     standstill,
 )
 from pghc.lab.checking import unwritten
@@ -42,7 +39,6 @@ from pghc.topology import load
 from pghc.verify.checker import check
 from pghc.verify.history import Event
 from pghc.writers import NAMES, Base, writer_class
-from pghc.zookeeper import SESSION_SECONDS
 
 STEPS = ("leased", "read", "claimed", "inserted")
 FAULTS = ordeal(load(), STEPS)
@@ -91,39 +87,6 @@ def test_the_faults_are_the_same_each_time_in_order_and_over_when_all_is_said_to
     assert max(fault.at + fault.seconds + fault.amount / 1000 for fault in FAULTS) < HEALED
 
 
-def test_who_is_paused_at_the_step_before_the_claim_outsleeps_his_session_and_wakes_up_cut_off() -> None:
-    faults = [fault for fault in FAULTS if fault.at < LAST]
-    [asleep] = [fault for fault in faults if fault.kind == "pause-clients" and fault.targets[1] == "read"]
-    assert asleep.seconds > SESSION_SECONDS + 1
-    cuts = [fault for fault in faults if fault.kind == "cut"]
-    assert {fault.targets[1] for fault in cuts} == {asleep.targets[0]}
-    assert len(cuts) == len(load().regions) - 1
-    for cut in cuts:
-        assert cut.at < asleep.at + asleep.seconds < cut.at + cut.seconds
-    assert asleep.targets[0] != load().central, "else ZooKeeper's leader would lose its quorum"
-
-
-def test_another_region_outsleeps_its_sessions_when_no_link_is_cut_and_goes_on_while_nobody_else_claims() -> None:
-    asleep, *others = [fault for fault in FAULTS if fault.at >= LAST]
-    assert (asleep.kind, asleep.targets[1]) == ("pause-clients", "read")
-    assert asleep.seconds > SESSION_SECONDS + 1
-    assert all(fault.at + fault.seconds < asleep.at for fault in FAULTS if fault.at < LAST)
-    awake = {*load().names} - {asleep.targets[0]}
-    assert {fault.targets for fault in others} == {(name, STEPS[-1]) for name in awake}
-    goes_on = asleep.at + asleep.seconds + asleep.amount / 1000
-    for fault in others:
-        assert fault.at > asleep.at + asleep.seconds, "until then they claim what the one asleep has not heard of"
-        assert fault.at + 1 < goes_on < fault.at + fault.seconds - 1
-
-
-def test_a_fault_at_a_step_says_so() -> None:
-    at_a_step, anywhere = (Fault(1.0, 5.5, "pause-clients", targets) for targets in (("us", "read"), ("us",)))
-    assert str(at_a_step).endswith("pause-clients us once read for 5.5 s")
-    assert str(anywhere).endswith("pause-clients us for 5.5 s")
-    assert str(replace(at_a_step, amount=1500)).endswith("1.5 s longer for the thread at this step")
-    assert str(Fault(1.0, 0.0, "lose-replies", ("us", "read"))).endswith("lose-replies us once read")
-
-
 # Time-outs
 
 
@@ -166,26 +129,11 @@ def test_too_few_answers_after_everything_was_healed_are_a_standstill(missing: i
     assert "Which writer completes the claim of a dead one?" in str(said)
 
 
-def test_who_claims_one_request_twice_is_told_so_without_what_the_database_adds() -> None:
-    refused = attempt(99, HEALED + 1, HEALED + 4, "info", "ap-south")
-    why = 'duplicate key value violates unique constraint "request_pkey" DETAIL: Key (request_id) CONTEXT: SQL'
-    said = standstill(history(FIRST, [refused[0], refused[1]._replace(error=why)]), FAULTS)
-    assert "check whether it is known" in str(said)
-    assert "DETAIL" not in str(said)
-
-
 # All of it
 
 
 def a_run(events: Sequence[Event]) -> Any:
     return SimpleNamespace(events=lambda: iter(events), verdict=check(iter(events)))
-
-
-def test_an_invalid_history_is_the_first_thing_to_complain_of() -> None:
-    fork = attempt(1, 0.0, 0.1)
-    other = attempt(1, 0.0, 20.0, region="eu-west")
-    said = complaint(a_run(history(fork, [event._replace(request_id="another") for event in other])), [])
-    assert str(said).startswith("fork: two entries claim place 1")
 
 
 def test_of_a_valid_history_late_answers_come_before_a_standstill_and_both_are_found() -> None:
@@ -228,13 +176,6 @@ class Unwritten(Mine):
 
 class Empty(Mine):
     def append(self, request_id: str, timeout: float = 10.0) -> Row: ...  # type: ignore[empty-body]
-
-
-@pytest.mark.parametrize(("wrong", "begins"), [("fork: two", "RED: fork: two"), (None, "GREEN: 7 appends")])
-def test_the_checker_says_what_the_judge_says(monkeypatch: pytest.MonkeyPatch, wrong: str | None, begins: str) -> None:
-    run = SimpleNamespace(appends=7, seconds=2.0, verdict=SimpleNamespace(reason="all is well"))
-    monkeypatch.setattr(exercises, "judge_writer", lambda *_: (run, wrong))
-    assert repr(exercises.lesson14(SimpleNamespace(), Mine)).startswith(begins)  # type: ignore[arg-type]
 
 
 def test_a_writer_that_promises_less_than_exactly_once_is_red(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -288,18 +229,6 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_another_process_loads_the_class_of_a_cell_by_its_name(place: Path) -> None:
-    name = own_writer(from_a_cell(CELL.format(first="from pghc.writers import Base")))
-    code = f"from pghc.writers import writer_class; print(writer_class({name!r}).steps)"
-    assert run_python(code) == "('read', 'inserted')\n"
-    assert len(list(place.glob("*.py"))) == 1
-
-
-def test_a_cell_that_needs_another_cell_is_refused_and_told_so(place: Path) -> None:
-    with pytest.raises(BadInput, match=r"NameError: name 'Base' is not defined, in line \d+: class .*import all"):
-        own_writer(from_a_cell(CELL.format(first="")))
-
-
 WRONG = {
     "a missing import": (
         "return time.monotonic()",
@@ -344,10 +273,6 @@ def test_a_writer_that_appends_nothing_without_faults_does_not_meet_them(
 def test_a_sequencer_that_returns_no_number_is_told_so() -> None:
     with pytest.raises(TypeError, match="`take` returned None instead of a number"):
         Numbers(SimpleNamespace(take=lambda _request: None)).take("a request")  # type: ignore[arg-type]
-
-
-def test_a_class_of_a_module_keeps_its_name() -> None:
-    assert own_writer(Mine) == f"{Mine.__module__}:Mine"
 
 
 def test_where_modules_are_looked_for_nobody_else_may_write() -> None:

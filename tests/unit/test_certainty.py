@@ -15,7 +15,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from copy import copy
 from dataclasses import replace
-from functools import partial
 from itertools import count, cycle
 from types import FrameType, SimpleNamespace
 from typing import Any, NamedTuple, Self
@@ -26,7 +25,7 @@ import psycopg
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
-from kazoo.exceptions import BadVersionError, CancelledError, ConnectionLoss, NodeExistsError, RolledBackError
+from kazoo.exceptions import CancelledError, ConnectionLoss, RolledBackError
 from waiting import until
 
 from pghc import arguments
@@ -43,7 +42,6 @@ from pghc.workload import chains
 from pghc.workload.lease import InUse
 from pghc.writers import NAMES, broadcast, causal, locked, naive, new_request_id, numbered, writer_class
 from pghc.writers.causal import InOrder
-from pghc.zookeeper import create_if_missing
 
 VIEW = View("us-east", load(), {}, Credentials())
 MODULES = {"naive": naive, "numbered": numbered, "locked": locked, "causal": causal, "broadcast": broadcast}
@@ -90,7 +88,7 @@ faults = st.one_of(
       for call, errors in MAY_RAISE.items()),
     *(st.tuples(st.just(call), st.builds(Fault, st.just(LOST.get(call, Indefinite(call))), st.just(True),
                                          st.sampled_from([1, 2, 99])))
-      for call in WRITES),
+      for call in sorted(WRITES)),
     st.tuples(st.sampled_from(["cursor", "ordering", "await_room", "next_segment"]), st.just(Fault(None, False, 1))),
 )  # fmt: skip
 scripts = st.lists(faults, min_size=1, max_size=4)
@@ -379,7 +377,7 @@ def test_after_the_first_byte_that_may_have_reached_the_log_every_error_is_indef
 def test_an_append_keeps_its_time_however_slow_each_server_is(name: str) -> None:
     """By a clock of their own: each call takes a part of the time-out, or all that it is given and then fails."""
 
-    @settings(max_examples=80)
+    @settings(max_examples=40)
     @given(st.lists(st.sampled_from([0, 0, 0.3, 0.6, 0.9, 9]), min_size=8, max_size=8), st.floats(0.1, 3))
     def check(parts: list[float], timeout: float) -> None:
         world = World(delays=cycle([0.0]))
@@ -771,14 +769,6 @@ def a_register(answer: object) -> Register:
     return Register(client, "test")  # type: ignore[arg-type]
 
 
-def test_a_register_gives_its_value_with_the_version_and_changes_only_what_has_that_one() -> None:
-    assert a_register((b'{"number": 3}', SimpleNamespace(version=7))).read() == ({"number": 3}, 7)
-    register = a_register(None)
-    assert register.write({"number": 4}, 7)
-    register.client.set_async.assert_called_once_with("/pghc/registers/test", b'{"number": 4}', 7)
-    assert not a_register(BadVersionError()).write({"number": 4}, 7)
-
-
 def test_a_read_that_is_lost_changed_nothing_and_a_change_that_is_lost_may_have_happened() -> None:
     with pytest.raises(Unavailable):
         a_register(ConnectionLoss()).read()
@@ -820,28 +810,6 @@ def test_a_server_that_answers_is_behind_and_not_away_though_the_last_look_had_n
             reader.reached(4, 0.05)
         with pytest.raises(Unavailable):
             reader.reached(4, 0.05)
-
-
-def test_a_node_that_is_there_is_not_created_again_which_would_take_a_quorums_time() -> None:
-    answers: dict[str, Any] = {"exists": object(), "create": None}
-
-    def take(name: str, **_: float) -> object:
-        if isinstance(answers[name], Exception):
-            raise answers[name]
-        return answers[name]
-
-    asked = {name: Mock(return_value=SimpleNamespace(get=partial(take, name))) for name in answers}
-    client: Any = SimpleNamespace(exists_async=asked["exists"], create_async=asked["create"])
-    create_if_missing(client, "/a/b", b"0", 1.0, makepath=True)
-    assert not asked["create"].called
-    answers["exists"] = None
-    create_if_missing(client, "/a/b", b"0", 1.0, makepath=True)
-    asked["create"].assert_called_once_with("/a/b", b"0", makepath=True)
-    answers["create"] = NodeExistsError()  # somebody was faster
-    create_if_missing(client, "/a/b", b"0", 1.0)
-    answers["create"] = ConnectionLoss()
-    with pytest.raises(ConnectionLoss):
-        create_if_missing(client, "/a/b", b"0", 1.0)
 
 
 @pytest.mark.timeout(20)

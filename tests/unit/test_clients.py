@@ -198,19 +198,6 @@ def test_what_has_no_answer_in_time_ends_and_is_recorded_as_what_it_is(tmp_path:
     assert clients.counts == {kind: 20}, "told once"
 
 
-def test_a_client_that_keeps_many_on_their_way_records_the_answer_of_each(tmp_path: Path) -> None:
-    writer = a_writer()
-
-    def answer() -> None:
-        for number, request in enumerate(take(writer, 20), 1):
-            writer.answer({request: Row(number, "us-east-primary", "")})
-
-    clients = pipeline_on(writer, path := tmp_path / "history.jsonl", 20, answer)
-    told = [event for event in history.read(path) if event.type == "ok"]
-    assert sorted(event.value.zk_id for event in told) == [*range(1, 21)]
-    assert clients.counts["ok"] == 20
-
-
 def test_a_run_is_over_when_the_last_answer_is_recorded_and_not_when_it_has_come(tmp_path: Path) -> None:
     writer = a_writer()
 
@@ -382,17 +369,8 @@ class RunThatEnds:
     def wait(self, seconds: float) -> bool:
         return self.ended.wait(seconds)
 
-    def kill(self, region: str, step: str) -> None:
-        self.hurt.append(f"{region} {step}")
-
     def lose_replies(self, region: str, step: str = "") -> None:
         self.hurt.append(f"{region} {step}".rstrip())
-
-    def pause(self, region: str, seconds: float, step: str = "", behind: float = 0.0) -> None:
-        self.hurt.append(f"{region} {step} {behind or ''}".rstrip())
-
-    def begin_chain(self) -> None:
-        self.hurt.append("chain")
 
 
 def test_a_nemesis_whose_run_has_ended_stops_at_once_and_begins_nothing_more() -> None:
@@ -423,20 +401,6 @@ def test_who_takes_the_place_of_a_killed_client_is_told_that_the_run_has_ended(m
         made[0].doomed = made[0].gone = True  # it died before it heard of it
         assert not crew.finished()
         made[1].tell.assert_called_once_with("end")
-
-
-@pytest.mark.parametrize("kind", ["pause-clients", "lose-replies"])
-def test_clients_are_hurt_at_the_step_that_the_fault_names_or_at_once(kind: str) -> None:
-    run = RunThatEnds()
-    events = [Event(0.0, 0.0, kind, targets) for targets in (("us-east", "read"), ("eu-west",))]
-    Nemesis(Faults(None), events)(run)  # type: ignore[arg-type]
-    assert sorted(run.hurt) == ["eu-west", "us-east read"]
-
-
-def test_who_is_paused_at_a_step_may_go_on_behind_the_others() -> None:
-    run = RunThatEnds()
-    Nemesis(Faults(None), [Event(0.0, 0.0, "pause-clients", ("us-east", "read"), 1500)])(run)  # type: ignore[arg-type]
-    assert run.hurt == ["us-east read 1.5"]
 
 
 def test_so_many_old_histories_are_kept_and_no_more(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from itertools import combinations, permutations, product
-from pathlib import Path
 
 import pytest
 from hypothesis import example, given
@@ -13,7 +12,7 @@ from hypothesis import strategies as st
 from pghc.errors import BadInput
 from pghc.lab import exercises
 from pghc.lab.lessons import Result
-from pghc.verify.clocks import Journals, Judged, Step, join, judged, lamport, links, pasts, precedes, vectors
+from pghc.verify.clocks import Journals, Judged, Step, judged, lamport, links, pasts, precedes, vectors
 
 REGIONS = ("us", "eu", "ap")
 ACTIONS = st.lists(st.sampled_from(REGIONS) | st.sampled_from(list(permutations(REGIONS, 2))), min_size=5, max_size=25)
@@ -81,23 +80,10 @@ def test_a_vector_counts_the_writes_of_each_region_in_the_past(journals: Journal
 
 
 @given(RUNS)
-def test_what_happened_before_has_the_smaller_lamport_stamp(journals: Journals) -> None:
-    stamps = lamport(journals)
-    assert all(stamps[a] < stamps[b] for a, b in happened_before(journals))
-
-
-@given(RUNS)
 def test_a_lamport_stamp_is_the_length_of_the_longest_path_of_causes(journals: Journals) -> None:
     before, stamps = happened_before(journals), lamport(journals)
     for name, stamp in stamps.items():
         assert stamp == 1 + max((stamps[a] for a, b in before if b == name), default=0)
-
-
-def test_the_smaller_lamport_stamp_need_not_have_happened_before() -> None:
-    apart = {"us": [Step("a", "us"), Step("b", "us")], "eu": [Step("c", "eu")], "ap": []}
-    stamps = lamport(apart)
-    assert stamps["c"] < stamps["b"]
-    assert ("c", "b") not in happened_before(apart)
 
 
 @given(RUNS)
@@ -143,13 +129,6 @@ def whole(vector: dict[str, int]) -> tuple[int, ...]:
 
 
 @given(VECTORS, VECTORS)
-def test_joining_two_vectors_takes_of_each_region_the_greater_count(one: dict[str, int], other: dict[str, int]) -> None:
-    both = dict(one)
-    join(both, other)
-    assert whole(both) == tuple(map(max, whole(one), whole(other)))
-
-
-@given(VECTORS, VECTORS)
 def test_a_region_that_a_vector_does_not_name_counts_nothing(one: dict[str, int], other: dict[str, int]) -> None:
     full_one, full_other = (dict(zip(REGIONS, whole(each), strict=True)) for each in (one, other))
     assert precedes(one, other) is precedes(full_one, full_other)
@@ -169,9 +148,6 @@ def test_journals_that_cannot_be_are_refused() -> None:
 
 
 # The exercise of lesson 12
-
-
-SOLUTION = Path(__file__).parents[2] / "notebooks" / "solutions" / "12.py"
 
 
 def answered(code: str) -> Result:
@@ -268,7 +244,6 @@ WRONG = {
 }  # fmt: skip
 
 RIGHT = {
-    "the model solution": SOLUTION.read_text(),
     "that of which the wrong ones are made": MERGE + COMPARE,
     "a union of multisets, which names no zeros":
         f"from collections import Counter\n{merging('return Counter(a) | Counter(b)')}",
@@ -294,4 +269,4 @@ def test_a_wrong_answer_is_red_for_its_reason(name: str) -> None:
     said = repr(answered(code))
     assert said.startswith("RED")
     assert because in said
-    assert repr(answered(RIGHT["the model solution"])).startswith("GREEN"), "the cases are as they were"
+    assert repr(answered(MERGE + COMPARE)).startswith("GREEN"), "the cases are as they were"

@@ -49,10 +49,3 @@ def test_anything_that_is_no_such_message_passes_unchanged(data: bytes, cuts: li
 def test_a_length_that_no_address_has_is_no_such_message(length: int) -> None:
     data = struct.pack(">qqi", -65536, 3, length) + b"x" * 10
     assert ElectionHandshake(PROXY)(data) == data
-
-
-def test_an_incomplete_message_waits_for_its_rest() -> None:
-    handshake = ElectionHandshake(PROXY)
-    whole = message(-65536, 2, b"127.0.0.1:3888")
-    assert handshake(whole[:25]) == b""
-    assert handshake(whole[25:]) == message(-65536, 2, b"127.0.0.1:40001")

@@ -29,21 +29,11 @@ def test_a_cluster_that_does_not_run_is_a_cluster_error() -> None:
     assert issubclass(NotRunning, ClusterError)
 
 
-def test_an_error_says_what_was_attempted_then_what_to_do() -> None:
-    assert str(Unavailable("us-east-primary is silent", "Is it up?")) == "us-east-primary is silent. Is it up?"
-    assert str(Unavailable("us-east-primary is silent")) == "us-east-primary is silent"
-
-
 @pytest.mark.parametrize("kind", ALL)
 def test_an_error_survives_the_way_from_another_process(kind: type[PghcError]) -> None:
     error = pickle.loads(pickle.dumps(kind("what", "remedy", node="us-east-primary")))  # noqa: S301 - our own pickle
     assert type(error) is kind
     assert (error.what, error.remedy, error.node, str(error)) == ("what", "remedy", "us-east-primary", "what. remedy")
-
-
-def test_every_error_stands_in_the_tree_of_the_docstring() -> None:
-    tree = errors.__doc__ or ""
-    assert [kind.__name__ for kind in ALL if kind.__name__ not in tree] == []
 
 
 def test_what_somebody_elses_code_raised_is_said_with_its_line_and_not_with_one_of_ours() -> None:

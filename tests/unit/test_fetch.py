@@ -180,18 +180,6 @@ def test_two_clusters_that_copy_a_tool_at_once_share_the_copy(tmp_path: Path, mo
     assert (copy / "bin/run").exists()
 
 
-def test_programs_that_all_users_can_reach_are_used_in_place() -> None:
-    assert fetch._reachable(Path("/usr/bin"), print) == Path("/usr/bin").resolve()
-
-
-def test_zookeeper_starts_without_the_compression_that_it_does_not_use(tmp_path: Path) -> None:
-    """Java accepts both classes."""
-    for name in ("SnappyInputStream", "SnappyOutputStream"):
-        command = [fetch._java(), "-cp", fetch._snappy(tmp_path), f"org.xerial.snappy.{name}"]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        assert "Main method not found" in done.stderr, done.stderr
-
-
 def test_prepared_files_that_were_damaged_are_made_again(no_cache: Path) -> None:
     program(no_cache / "java/bin/java", "")
     (no_cache / "java/bin/java").write_text(

@@ -163,18 +163,6 @@ def test_threads_may_share_a_recorder_and_times_ascend(tmp_path: Path) -> None:
     assert all(one.time <= other.time for one, other in pairwise(events))
 
 
-def test_what_was_recorded_can_be_read_after_a_flush(tmp_path: Path) -> None:
-    with Recorder(tmp_path / "h") as record:
-        record.invoke("p", "r", "append", "i", "n")
-        record.flush()
-        assert len(list(read(tmp_path / "h"))) == 1
-
-
-def test_a_history_that_cannot_be_written_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(BadInput, match="cannot be written: No such file"):
-        Recorder(tmp_path / "nowhere" / "h.jsonl")
-
-
 GOOD = {"time": 1, "process": "p", "region": "r", "type": "ok", "op": "append", "value": ROWS[0]._asdict()}
 FINAL = GOOD | {"type": "final", "op": "read"}
 

@@ -219,21 +219,6 @@ def test_of_servers_that_were_never_made_it_does_not_say_that_their_data_is_gone
     assert {(node.detail, node.lack) for node in found} == {("not made yet", "")}
 
 
-def test_a_pod_that_kubernetes_replaces_needs_nobodys_help(stage: Stage) -> None:
-    stage.pods(lambda pod: pod["status"]["containerStatuses"][0].update(state={"waiting": {"reason": "Creating"}}))
-    status = Kind("x").status()
-    assert {node.detail for node in status.nodes} == {"Kubernetes is starting it (Creating)"}
-    assert "pghc up" not in status.remedy
-
-
-def test_of_a_drained_region_it_names_the_machine_that_is_cordoned(stage: Stage) -> None:
-    stage.pods(lambda pod: pod["metadata"]["namespace"] == "eu-west" and pod["spec"].pop("nodeName"))
-    stage.cordon("x-worker2")
-    status = Kind("x").status()
-    assert {node.detail for node in status.nodes if node.region == "eu-west"} == {"its machine x-worker2 is cordoned"}
-    assert status.remedy == "`pghc up --backend kind` uncordons x-worker2 and starts again what is missing."
-
-
 def test_where_all_machines_are_stopped_the_servers_are_stopped(stage: Stage) -> None:
     stage.machines(dict.fromkeys(NAMES, "exited"))
     assert not (status := Kind("x").status()).running

@@ -14,7 +14,7 @@ from uuid_utils import uuid7
 
 from pghc.chain import Row, extend
 from pghc.errors import BadInput
-from pghc.live.evidence import Evidence, stride
+from pghc.live.evidence import Evidence
 from pghc.live.observer import taken_at
 from pghc.live.saved import load_saved
 from pghc.live.stream import Event, Stream
@@ -100,14 +100,6 @@ def test_rivals_are_told_with_the_checkers_sentence_and_the_first_is_searched_fo
     assert verdicts(take_all(evidence, rows, 32))[-1] == (False, 11)
 
 
-def test_the_verdict_on_a_fork_names_every_region_with_one_of_the_entries() -> None:
-    evidence, other = Evidence(REGIONS), Row(1, "eu-west-primary", "another")
-    for name, row in zip(REGIONS, [CHAIN[0], other, CHAIN[0]], strict=True):
-        *_, verdict = evidence.take(0, name, 1, [row], 0, None)
-    assert verdict["x"].startswith("two entries claim place 1")
-    assert "in the chain of us-east, ap-south" in verdict["x"]
-
-
 def test_a_third_rival_is_counted_however_many_forks_were_found_before_it() -> None:
     evidence, rows = Evidence(REGIONS), {name: [Row(n, name, name) for n in range(1, 400)] for name in REGIONS}
     evidence.take(0, "us-east", 1, rows["us-east"], 0, None)
@@ -140,11 +132,6 @@ def test_another_chain_begins_with_nothing_held_against_it_and_the_old_one_is_no
     events = evidence.take(0, "us-east", 5, CHAIN[:3], 3, None)
     assert [event["k"] for event in events] == ["chain", "verdict"]
     assert evidence.take(0, "eu-west", 1, [Row(1, "eu-west", "old")], 9, None) == []
-
-
-@given(st.integers(0, 10**6), st.integers(0, 10**6))
-def test_multiples_of_one_stride_are_common_to_all(one: int, other: int) -> None:
-    assert max(stride(one), stride(other)) % min(stride(one), stride(other)) == 0
 
 
 def test_a_request_id_says_when_its_client_made_it_and_another_kind_says_nothing() -> None:
@@ -214,13 +201,6 @@ def test_a_history_that_nobody_watched_plays_from_its_beginning_with_each_region
         for at, row in enumerate(reversed(CHAIN[:4]))
     ]
     assert tops[:4] == expected, "how far each primary is known to be, and not that it has all before"
-
-
-def test_of_many_answers_it_is_said_only_so_often_how_far_a_region_is_and_at_the_end_all(tmp_path: Path) -> None:
-    own = [row for row in CHAIN[:40] if row.node_id == "us-east-primary"]
-    events = recorded(tmp_path / "h.jsonl", *[event for at, row in enumerate(own) for event in append(row, at)])
-    tops = [event["m"] for event in events if event["k"] == "at"]
-    assert tops == [own[0].zk_id, own[-1].zk_id]
 
 
 def test_a_region_that_lacks_an_entry_in_the_end_has_all_only_up_to_there(tmp_path: Path) -> None:

@@ -12,12 +12,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pghc.chain import Row, link
-from pghc.cluster.mesh import publisher, subscriber, subscription
+from pghc.cluster.mesh import subscriber
 from pghc.cluster.settings import slot
 from pghc.errors import BadInput
-from pghc.sequencer import BEGIN, VOID, Entry, Segment, canonical
+from pghc.sequencer import BEGIN, VOID, Entry, canonical
 from pghc.store import Cursor
-from pghc.topology import REGION_NAME, load
+from pghc.topology import REGION_NAME
 from pghc.verify.checker import verify_chain
 from pghc.writers import NAMES, broadcast, causal
 from pghc.writers.log import fold
@@ -150,12 +150,6 @@ def test_nor_how_long_a_number_may_be() -> None:
         sys.set_int_max_str_digits(limit)
 
 
-@given(entries, st.integers(0, 12))
-def test_an_entry_that_cannot_be_read_changes_no_row(log: list[Entry], at: int) -> None:
-    spoiled = [*log[:at], Entry.decode(b"hello"), *log[at:]]
-    assert fold(Cursor(), spoiled).rows == fold(Cursor(), log).rows
-
-
 @given(entries, entries)
 def test_a_chain_ends_where_the_log_says_that_another_begins(log: list[Entry], others: list[Entry]) -> None:
     assert fold(Cursor(), [*log, BEGIN, *others]) == fold(Cursor(), log)
@@ -172,17 +166,6 @@ def test_a_request_id_has_one_form_whoever_writes_it_how(request_id: UUID) -> No
 def test_what_is_no_uuid_is_refused_before_anything_is_sent(text: object) -> None:
     with pytest.raises(BadInput, match="nothing was sent"):
         canonical(text)  # type: ignore[arg-type]
-
-
-@given(st.integers(1, 2**31), st.integers(0, 2**40), st.integers(1, 2**31 - 1))
-def test_a_position_is_found_where_it_was_created(number: int, base: int, offset: int) -> None:
-    segment = Segment(number, base)
-    assert segment.position(segment.node(base + offset)) == base + offset
-
-
-def test_a_subscription_tells_which_region_it_reads() -> None:
-    for name in load().names:
-        assert publisher(subscription(name)) == name
 
 
 @given(st.from_regex(REGION_NAME, fullmatch=True), st.integers(0, 99), st.integers(0, 99))

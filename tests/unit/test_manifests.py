@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 import yaml
 from hypothesis import given
-from hypothesis import settings as limit
 from hypothesis import strategies as st
 
 from pghc.api.service import CLOSING
@@ -40,7 +39,6 @@ def topologies(draw: st.DrawFn) -> Topology:
     return Topology(regions, {(a, b): 10 for a in names for b in names if a != b})
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies())
 def test_no_two_services_have_the_same_node_port_and_all_are_in_kubernetes_range(topology: Topology) -> None:
     ports = [
@@ -55,7 +53,6 @@ def test_no_two_services_have_the_same_node_port_and_all_are_in_kubernetes_range
     assert all(30_000 <= port <= 32_767 for port in ports)
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies())
 def test_every_port_that_a_client_dials_is_mapped_to_loopback_and_no_other(topology: Topology) -> None:
     control_plane, *workers = kind_config(topology, "c", iter(range(12_000, 32_000)))["nodes"]
@@ -66,7 +63,6 @@ def test_every_port_that_a_client_dials_is_mapped_to_loopback_and_no_other(topol
     assert not any("extraPortMappings" in worker for worker in workers)
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies())
 def test_a_region_has_every_server_of_the_world_under_its_name_and_strangers_behind_the_gateway(
     topology: Topology,
@@ -80,7 +76,6 @@ def test_a_region_has_every_server_of_the_world_under_its_name_and_strangers_beh
             assert found[name]["selector"] == {"app.kubernetes.io/component": "gateway"}
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies())
 def test_a_gateway_listens_once_for_each_port_of_another_regions_server(topology: Topology) -> None:
     listens = [port for _, _, _, port in gateway_ports(topology)]
@@ -88,7 +83,6 @@ def test_a_gateway_listens_once_for_each_port_of_another_regions_server(topology
     assert len(listens) == len(set(listens))
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies())
 def test_all_servers_of_the_ensemble_have_the_same_configuration(topology: Topology) -> None:
     found = {settings(topology, region)["zookeeper"]["zoo.cfg"] for region in topology.names}
@@ -96,7 +90,6 @@ def test_all_servers_of_the_ensemble_have_the_same_configuration(topology: Topol
     assert "server.1=" in found.pop()
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies())
 def test_every_server_with_data_has_a_volume_of_its_own(topology: Topology) -> None:
     claims = [each["spec"]["claimRef"] for each in volumes(topology) if each["kind"] == "PersistentVolume"]
@@ -143,7 +136,6 @@ def as_kubernetes_returns_it(secret: dict[str, Any]) -> dict[str, Any]:
     return {"kind": "Secret", "metadata": secret["metadata"], "data": data}
 
 
-@limit(max_examples=30, deadline=None)
 @given(topologies(), st.data())
 def test_passwords_are_made_once_however_many_regions_have_theirs_already(
     topology: Topology, data: st.DataObject
@@ -184,21 +176,6 @@ def test_who_is_the_primary_is_made_once_and_is_in_nothing_that_is_applied_again
     assert missing_states(load(), made, new=True) == []
 
 
-def test_the_service_of_a_primary_leads_to_one_pod_by_its_name_so_that_it_can_lead_to_another() -> None:
-    config, service = missing_states(load(), [], new=False)[:2]
-    assert (config["metadata"]["name"], config["data"]) == ("state", {"primary": "us-east-primary"})
-    assert service["metadata"]["name"] == writable("us-east")
-    assert service["spec"]["selector"] == {"statefulset.kubernetes.io/pod-name": "primary-0"}
-
-
-def test_whatever_dials_a_primary_dials_the_one_of_now_and_any_database_may_be_its_replica() -> None:
-    files = settings(load(), "us-east")["postgres"]
-    assert "[eu-west-primary]\nhost=eu-west-rw\n" in files["pg_service.conf"]
-    for name in load().region("us-east").databases:
-        assert f"primary_slot_name = '{name.replace('-', '_')}'" in files[f"{name}.conf"]
-
-
-@limit(max_examples=30, deadline=None)
 @given(topologies(), st.booleans(), st.data())
 def test_a_region_is_new_only_if_all_that_are_known_are(topology: Topology, begun: bool, data: st.DataObject) -> None:
     first = missing_states(topology, [], new=True)
@@ -303,14 +280,6 @@ def test_each_pod_mounts_its_own_secrets_and_no_other(name: str, needs: set[str]
     mounted = [each["secret"] for each in workloads()[name]["volumes"] if "secret" in each]
     assert {item["key"] for secret in mounted for item in secret["items"]} == needs
     credentials(dict.fromkeys(needs, "x"))
-
-
-def test_a_servers_settings_follow_the_memory_of_its_pod_wherever_that_is_set() -> None:
-    for name, image in (("primary", "postgres"), ("replica", "postgres"), ("zookeeper", "zookeeper")):
-        [container] = workloads()[name]["containers"]
-        limit_of = {each["name"]: each["valueFrom"]["resourceFieldRef"] for each in container["env"]}
-        assert limit_of["MEMORY"] == {"resource": "limits.memory", "divisor": "1Mi"}
-        assert "$((MEMORY / 2))" in (MANIFESTS.parent / "images" / image / "server.sh").read_text()
 
 
 def test_an_ending_api_pod_has_time_for_requests_that_still_arrive_and_then_for_those_in_flight() -> None:

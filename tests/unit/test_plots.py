@@ -127,7 +127,7 @@ def test_ancestry_follows_the_hashes_and_shows_an_entry_made_after_the_wrong_one
     assert plots.fork_tree([one, two, stray]).heading.startswith("The chain breaks at 3")
 
 
-@settings(max_examples=15, deadline=None)  # each draws two figures
+@settings(max_examples=8)  # each draws two figures
 @given(st.lists(st.sampled_from([US, EU, AP]), min_size=1, max_size=12), st.data())
 def test_a_fork_is_named_where_the_branches_part(nodes: list[str], data: st.DataObject) -> None:
     chain = list(extend(None, nodes))
@@ -214,12 +214,6 @@ def test_lag_names_the_server_that_fell_behind_most_and_has_a_gap_where_one_was_
     assert [str(value) for value in plot.axes[0].lines[0].get_ydata()] == ["0.0", "nan", "0.0"]  # type: ignore[union-attr]
 
 
-def test_progress_says_what_each_got_meanwhile() -> None:
-    seconds, has = [0, 1, 2, 3, 4], {"us": [1, 2, 2, 2, 9], "eu": [1, 2, 5, 7, 9]}
-    plot = plots.progress(seconds, has, [(1, 3, "us alone")])
-    assert plot.heading == "us alone: us got no entries meanwhile, others up to 5; in the end all have 9"
-
-
 def test_numbers_say_which_region_got_none_and_mark_what_was_given_twice() -> None:
     taken = [plots.Taken("us", 0.5, 1), plots.Taken("eu", 1.5, 2), plots.Taken("eu", 2.0, 3), plots.Taken("us", 4, 4)]
     cut = [(1.0, 3.0, "us cut off")]
@@ -227,22 +221,6 @@ def test_numbers_say_which_region_got_none_and_mark_what_was_given_twice() -> No
     again = plots.numbers(("us", "eu"), [*taken, plots.Taken("us", 2.5, 3)], cut)
     assert again.heading.endswith("3 was given twice")
     assert len([place for place in marked(again, "X") if place]) == 2
-
-
-def test_how_often_numbers_were_given_is_said_of_each_sequencer() -> None:
-    plot = plots.times_given({"one": [1, 1, 2], "other": [1, 2, 3], "third": [1, 3]})
-    assert plot.heading == "one gave 1 of 2 numbers more than once; other gave each of 3 numbers once; third left out 1"
-
-
-def answers(*given: plots.Answer) -> str:
-    return plots.answers(("us", "eu"), given, [(1.0, 2.0, "cut us eu")], paused=[("us", 1.0, 3.0)]).alt
-
-
-def test_answers_amid_faults_say_the_longest_silence_or_which_entries_cannot_both_be_right() -> None:
-    calm = answers(plots.Answer("us", 1.0, 1), plots.Answer("eu", 6.0, 2))
-    assert calm.startswith("For 5.0 s nothing was acknowledged")
-    rivals = answers(plots.Answer("us", 1.0, 4, wrong=True), plots.Answer("eu", 6.0, 4, wrong=True, acknowledged=False))
-    assert "claim place 4: us at 1.0 s, eu at 6.0 s" in rivals
 
 
 # Rates

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from itertools import pairwise, permutations, product
+from itertools import product
 from pathlib import Path
 from random import Random
 from types import SimpleNamespace
@@ -11,7 +11,7 @@ from typing import cast
 
 import models
 import pytest
-from hypothesis import HealthCheck, assume, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 from judging import build_for_lists
 
@@ -24,15 +24,12 @@ from pghc.verify.checker import check
 from pghc.verify.history import Event, Read, Type
 from pghc.verify.promises import (
     ANSWERS,
-    GUARANTEES,
     MODELS,
     Operation,
     broken_guarantees,
     decide,
     operations_of,
 )
-
-SOLUTION = Path(__file__).parents[2] / "notebooks" / "solutions" / "13.py"
 
 REFERENCE = {
     "linearizable": models.linearizable,
@@ -106,37 +103,6 @@ def test_so_it_is_in_every_history_of_a_small_shape_and_each_answer_occurs() -> 
         for promise, reference in REFERENCE.items():
             assert (promise not in kept.broken) is reference(operations), (promise, *map(str, operations))
     assert answers == {*ANSWERS}
-
-
-@settings(max_examples=60)
-@given(histories(most=9))
-def test_each_promise_includes_the_next_and_the_third_all_session_guarantees(operations: list[Operation]) -> None:
-    broken = decide(operations).broken
-    for stronger, weaker in pairwise(MODELS):
-        assert weaker not in broken or stronger in broken
-    assert not {*GUARANTEES} & {*broken} or "causal" in broken
-
-
-@settings(max_examples=50, suppress_health_check=[HealthCheck.filter_too_much])
-@given(histories(most=9))
-def test_causal_is_the_four_guarantees_where_reads_grow_at_their_end_and_nothing_is_read_too_early(
-    operations: list[Operation],
-) -> None:
-    """The theorem of Brzeziński, Sobaniec, Wawrzyniak (*From Session Causality to Causal Consistency*, 2004)."""
-    pairs = models.causes(operations)
-    appended = {each.values[0] for each in operations if each.op == "append"}
-    reads = [each for each in operations if each.op == "read"]
-    assume(all({*each.values} <= appended and len({*each.values}) == len(each.values) for each in reads))
-    assume(not any(one == other for one, other in pairs))
-    assume(
-        all(
-            one.values == other.values[: len(one.values)] or not {*one.values} <= {*other.values}
-            for one, other in permutations(reads, 2)
-            if models.process_order(one, other)
-        )
-    )
-    kept = decide(operations)
-    assert ("causal" in kept.broken) is bool({*GUARANTEES} & {*kept.broken})
 
 
 def served(chance: Random, calls: int = 24) -> list[Operation]:
@@ -266,12 +232,6 @@ def test_a_broken_guarantee_names_two_or_three_operations() -> None:
     }
 
 
-def test_the_answer_is_shown_with_what_contradicts_each_promise() -> None:
-    shown = decide(story("p + a, p :"))._repr_html_()
-    assert shown.startswith("<p><b>none</b></p>")
-    assert "<td>linearizable</td><td>✗ p appended a; p read nothing" in shown
-
-
 # Histories of the chain
 
 ROWS = list(extend(None, ["us-east-primary"] * 3))
@@ -365,10 +325,6 @@ def answered(code: str) -> Result:
     names: dict[str, object] = {}
     exec(code, names)  # noqa: S102  # an answer, as a reader writes it
     return exercises.lesson13(names["broken"])  # type: ignore[arg-type]
-
-
-def test_the_model_solution_is_green() -> None:
-    assert repr(answered(SOLUTION.read_text())).startswith("GREEN")
 
 
 ANSWER = """

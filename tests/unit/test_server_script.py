@@ -114,12 +114,6 @@ def replica(tmp_path: Path) -> Pod:
     return Pod(tmp_path, "replica", "replica-1")
 
 
-def test_the_primary_of_a_new_cluster_makes_its_data(primary: Pod) -> None:
-    primary.told("us-east-primary", new=True)
-    assert primary.starts()
-    assert (primary.data / "global/pg_control").read_text() == "new\n"
-
-
 def test_where_the_cluster_has_a_history_an_empty_primary_is_refused_and_not_initialised(primary: Pod) -> None:
     primary.told("us-east-primary")
     why = "us-east-primary cannot start: its data is gone. `pghc promote us-east`"

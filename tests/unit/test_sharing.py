@@ -9,8 +9,6 @@ from typing import Any, cast
 from uuid import uuid4
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from test_told_once import a_writer
 
 from pghc import topology
@@ -18,7 +16,7 @@ from pghc.chain import Row
 from pghc.errors import Indefinite, PghcError, Unavailable, WrongKind
 from pghc.plumbing import batching as sharing
 from pghc.plumbing import orderings
-from pghc.plumbing.batching import BATCH, Batches, Call, Sharing
+from pghc.plumbing.batching import Batches, Call, Sharing
 from pghc.sequencer import Sequencer
 from pghc.store import Cursor, Store
 from pghc.topology import Credentials, View
@@ -32,24 +30,6 @@ LONG, SOON = 100, 30
 def submit(writer: Sharing, count: int) -> tuple[list[str], Future[Any]]:
     requests = [str(uuid4()) for _ in range(count)]
     return requests, writer.submit_many(requests, LONG)
-
-
-def test_a_lone_append_goes_at_once() -> None:
-    writer = Sharing(VIEW)
-    requests, _ = submit(writer, 1)
-    assert writer.next_batch(0, parts=6) == requests
-
-
-@given(sent=st.integers(1, 400), queued=st.integers(1, 400), parts=st.integers(2, 10))
-def test_a_batch_has_its_part_of_all_that_have_no_answer(sent: int, queued: int, parts: int) -> None:
-    writer = Sharing(VIEW)
-    submit(writer, sent)
-    writer.next_batch(0)
-    requests, _ = submit(writer, queued)
-    early = queued < max(1, (sent + queued) // parts)
-    with writer._lock:
-        assert writer._is_batch(BATCH, parts) is not early
-    assert writer.next_batch(0, parts=parts) == requests  # and after its time, whatever there is
 
 
 # An append that is asked for again

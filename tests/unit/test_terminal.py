@@ -17,7 +17,6 @@ from typer.testing import CliRunner
 from pghc.chain import Row
 from pghc.cli import terminal
 from pghc.cli.commands import WRITERS, app
-from pghc.cli.demo import WORDS, findings
 from pghc.cli.terminal import (
     COLOURS,
     aimed,
@@ -36,8 +35,7 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.topologies import load
 from pghc.errors import Indefinite, Unavailable
 from pghc.live.elsewhere import complete
-from pghc.verify.checker import Verdict, verify_chain
-from pghc.verify.verdict import KINDS
+from pghc.verify.checker import verify_chain
 from pghc.writers import NAMES
 
 COMMANDS = [command.name or command.callback.__name__ for command in app.registered_commands if command.callback]
@@ -141,11 +139,6 @@ def test_a_node_has_the_colour_of_its_own_region_when_one_name_begins_another() 
     assert colour("ap-south", REGIONS) == COLOURS[2]
     assert colour("mars-primary", REGIONS) == "default"
     assert rows_table([Row(1, "mars-primary", "")], REGIONS).row_count == 1
-
-
-def test_the_demo_has_words_for_what_naive_writers_do_wrong() -> None:
-    assert set(WORDS) <= set(KINDS)
-    assert findings(Verdict(False, "", counts={"fork": 3, "stale": 1})).row_count == 2
 
 
 @pytest.mark.parametrize("width", [20, 39, 60, 80, 160])

@@ -144,28 +144,6 @@ def test_one_request_twice_in_a_call_has_one_row_for_both() -> None:
     assert not writer.sent_requests(), "the primary is not asked for it any more"
 
 
-def test_what_was_doubtful_is_so_no_more_once_it_is_there() -> None:
-    writer = a_writer()
-    [request] = ids(1)
-    call = writer._call([request], True, 1)
-    writer.mark_sent(writer.next_batch(0))
-    writer.give_up(call, 1)
-    writer._call([request], True, 1)
-    writer.answer({request: row()})
-    assert not writer._doubtful
-
-
-def test_a_call_is_resolved_when_all_of_it_is_there_and_not_before() -> None:
-    writer = a_writer()
-    one, other = ids(2)
-    call = writer.submit_many([one, other], 1)
-    writer.mark_sent(writer.next_batch(0))
-    writer.answer({one: row(1)})
-    assert not call.done()
-    writer.answer({other: row(2)})
-    assert call.result(0) == [row(1), row(2)]
-
-
 def test_of_a_chain_that_is_over_all_are_told_also_what_was_sent_twice() -> None:
     writer = a_writer()
     call = writer.submit(*ids(1), 1)

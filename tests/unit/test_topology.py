@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tomllib
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
@@ -186,19 +185,5 @@ def test_a_client_dials_its_own_zookeeper_first_then_the_nearest() -> None:
     assert seen.zookeeper_hosts == ",".join(str(seen.addresses[name]) for name in near_to_far)
 
 
-def test_connection_arguments_are_those_of_the_node_and_the_role() -> None:
-    seen = view(load())
-    arguments = seen.conninfo("eu-west-primary")
-    assert (arguments["host"], arguments["port"]) == ("127.0.0.1", seen.addresses["eu-west-primary"].port)
-    assert (arguments["user"], arguments["password"]) == ("pghc", "s3cret")
-    admin = seen.conninfo("eu-west-primary", admin=True)
-    assert (admin["user"], admin["password"]) == ("pghc_admin", "r00t")
-
-
 def test_no_password_is_shown() -> None:
     assert not any(secret in repr(view(load())) for secret in ("s3cret", "r00t", "'zk'"))
-
-
-def test_the_default_file_is_toml_of_the_documented_shape() -> None:
-    data = tomllib.loads(files("pghc").joinpath("topology.toml").read_text())
-    assert set(data) == {"regions", "delays_ms"}

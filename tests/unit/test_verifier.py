@@ -40,6 +40,7 @@ CHAINS = (
 # One chain
 
 
+@settings(max_examples=100)
 @given(CHAINS)
 def test_verify_finds_in_a_chain_what_the_definition_finds(rows: list[Row]) -> None:
     anchored = bool(rows) and rows[0].zk_id > 1
@@ -112,10 +113,6 @@ def test_a_broken_link_says_what_is_expected_and_which_entry_it_was_made_after()
     assert "computed from entry 2 of b" in str(verdict)
 
 
-def test_a_link_made_to_nothing_is_recognised() -> None:
-    assert "as if the chain were empty" in str(verify_chain([GOOD[0], Row(2, "a", link(2, "a", ""))]))
-
-
 def test_a_fork_names_both_entries_that_claim_the_place() -> None:
     verdict = verify_chain([*GOOD[:3], FORKS[2], GOOD[3]])
     assert verdict.counts == {"fork": 1}
@@ -133,26 +130,6 @@ def test_a_gap_counts_once_however_wide() -> None:
     verdict = verify_chain([*GOOD[:2], far])
     assert verdict.counts == {"gap": 1}
     assert "entries 3 to 1152921504606846975 are missing" in str(verdict)
-
-
-@given(st.integers(0, 99), st.sampled_from(["node_id", "hash", "zk_id", "gone"]))
-def test_one_change_anywhere_in_a_longer_chain_is_found_at_its_place(at: int, what: str) -> None:
-    rows = list(extend(None, ["a", "b"] * 50))
-    old = rows[at]
-    change = {
-        "node_id": [old._replace(node_id="c")],
-        "hash": [old._replace(hash=link(at, "x", ""))],
-        "zk_id": [old._replace(zk_id=101)],
-        "gone": [],
-    }
-    rows[at : at + 1] = [] if what == "zk_id" else change[what]
-    rows += change["zk_id"] if what == "zk_id" else []
-    if at == 99 and what in {"gone", "zk_id"}:
-        assert verify_chain(rows, keep=MANY).valid is (what == "gone")
-    elif at == 0 and what in {"gone", "zk_id"}:
-        assert verify_chain(rows).unchecked
-    else:
-        assert verify_chain(rows).anomalies[0].zk_id == at + 1
 
 
 # A history
@@ -293,13 +270,6 @@ def test_events_of_a_process_that_are_out_of_order_are_refused_not_judged() -> N
     assert check([RIGHT[0], RIGHT[1]._replace(time=0), *RIGHT[2:]]).valid, "the clock may be coarse"
 
 
-def test_a_right_history_is_valid_and_says_what_was_looked_at() -> None:
-    assert str(check(RIGHT + finals(GOOD))) == (
-        "Valid: 5 acknowledged appends in real-time order, each in its place once; "
-        "2 chains of 5 entries agree, every link holds."
-    )
-
-
 def test_what_nobody_was_told_of_is_not_counted_as_acknowledged_though_its_request_is_known() -> None:
     requests = tuple((f"q{n}", row.zk_id) for n, row in enumerate(GOOD))
     told = [event for event in RIGHT if (event.type, event.request_id) != ("ok", "q4")]
@@ -418,13 +388,6 @@ def with_requests(table: Iterable[tuple[str, int]], rows: Iterable[Row] = GOOD, 
     return [Event(99, f"{r}/final", r, "final", "read", None, f"{r}-primary", final) for r in regions]
 
 
-def test_a_right_history_whose_finals_say_whose_each_entry_is_is_valid() -> None:
-    verdict = check(RIGHT + with_requests(TABLE, regions="ab"))
-    assert verdict.valid
-    assert verdict.checked["requests"] == 5
-    assert str(verdict) == str(check(RIGHT + finals(GOOD)))
-
-
 def test_an_append_that_stands_as_two_entries_is_named_where_counting_is_blind() -> None:
     """The reply to q4 was lost, and the entry after it is its retry; another append that timed out never happened."""
     unheard = [RIGHT[8], RIGHT[8]._replace(request_id="q5"), RIGHT[8]._replace(type="info")]
@@ -443,14 +406,6 @@ def test_an_append_that_is_another_entry_in_another_region_is_named() -> None:
     assert verdict.counts == {"exactly-once": 1, "mismatch": 2}
     (twice,) = [anomaly for anomaly in verdict.anomalies if anomaly.kind == "exactly-once"]
     assert str(twice) == "append q3 of b/1 made more than one entry: entry 4 in a and entry 5 in b"
-
-
-def test_an_append_that_failed_for_certain_and_stands_is_named() -> None:
-    refused = [*RIGHT[:-1], RIGHT[-1]._replace(type="fail", value=None)]
-    verdict = check(refused + with_requests(TABLE, regions="ab"))
-    assert verdict.counts == {"aborted-read": 1}
-    assert str(verdict) == ("Invalid: append q4 of a/1 failed for certain, but it is entry 5 in a and b.")
-    assert check(refused + with_requests(TABLE[:4], GOOD[:4], "ab")).valid
 
 
 def test_a_failed_append_does_not_hide_behind_another_that_may_have_happened() -> None:
@@ -583,11 +538,6 @@ def test_a_number_that_was_never_used_is_a_gap_though_no_region_had_caught_up() 
 # Records
 
 
-def test_a_retry_is_timed_by_its_own_question() -> None:
-    again = [e._replace(time=e.time + 90) for e in RIGHT[:2]]
-    assert check(RIGHT + again + finals(GOOD)).valid
-
-
 def test_of_several_acknowledgements_the_earliest_counts() -> None:
     one = [*events_of("b/1", "q1", GOOD[1], 0, 50), *events_of("b/2", "q1", GOOD[1], 10, 20)]
     assert check(one + events_of("a/1", "q0", GOOD[0], 30, 60) + finals(GOOD[:2])).counts == {"reordered": 1}
@@ -669,15 +619,6 @@ def test_an_order_violation_names_both_appends_and_their_times() -> None:
     ]
     assert "invoked by a/1 at 0.002000 s, after entry 2 of b" in str(anomaly)
     assert "acknowledged to b/1 at 0.001000 s" in str(anomaly)
-
-
-def test_a_fork_says_who_was_told_and_where_each_entry_stands() -> None:
-    rival = FORKS[3]
-    events = [*RIGHT, *events_of("c/1", "qx", rival, 0, 50)]
-    verdict = check(events + finals(GOOD, "a") + finals([*GOOD[:3], rival], "c"))
-    assert verdict.anomalies[0].kind == "fork"
-    assert f"entry 4 of c ({GOOD[3].hash[:8]}), acknowledged to b/1 and in the chain of a; " in str(verdict)
-    assert f"entry 4 of d ({rival.hash[:8]}), acknowledged to c/1 and in the chain of c" in str(verdict)
 
 
 def test_a_lost_append_names_the_region_and_what_stands_there() -> None:

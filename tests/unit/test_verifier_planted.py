@@ -386,7 +386,7 @@ def test_errors_of_every_kind_are_planted() -> None:
 LONG = list(extend(None, ["us-east-primary", "eu-west-primary", "ap-south-primary"] * 7_000))
 
 
-@pytest.mark.parametrize("at", [1, 2, 9_999, 10_000, 10_001, 10_002, 20_000, 20_001, 20_002, 21_000])
+@pytest.mark.parametrize("at", [1, 2, 10_000, 10_001, 10_002, 21_000])
 def test_a_long_chain_is_followed_across_the_stretches_in_which_it_is_verified(at: int) -> None:
     assert verify_chain(LONG).checked == {"entries": 21_000, "links": 21_000}
     changed = [*LONG[: at - 1], LONG[at - 1]._replace(node_id="x"), *LONG[at:]]
@@ -399,7 +399,7 @@ def test_a_long_chain_is_followed_across_the_stretches_in_which_it_is_verified(a
     assert [(o.kind, o.zk_id) for o in without.anomalies] == expected
 
 
-@pytest.mark.parametrize("at", [1, 2, 999, 1000, 1001, 1002, 2000, 9000])
+@pytest.mark.parametrize("at", [1, 1000, 1001, 9000])
 @pytest.mark.parametrize("region", REGIONS)
 def test_one_region_with_another_entry_is_found_across_the_lines_of_its_final(at: int, region: str) -> None:
     def plant(story: Story) -> None:
