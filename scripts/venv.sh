@@ -43,6 +43,10 @@ if ! { [ -x "$venv/bin/python" ] && new_enough "$venv/bin/python"; }; then
     fi
 fi
 
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+trap 'exit 130' INT TERM HUP
+
 # pip: the demo borrows that of the Python that .venv comes from, which saves half of the time. Otherwise .venv gets its own:
 # the interpreter's copy, else the system's, else Debian's wheel, which needs no installation
 base=$("$venv/bin/python" -c 'import sys; print(sys._base_executable)')
@@ -54,8 +58,6 @@ elif ! "$venv/bin/python" -m pip --version >/dev/null 2>&1; then
         wheel=$(ls /usr/share/python-wheels/pip-*.whl 2>/dev/null | tail -n 1)
         if [ -z "$wheel" ] && command -v apt-get >/dev/null && command -v dpkg >/dev/null; then
             say "This Python has no pip. Using the one in Debian's package python3-pip-whl."
-            scratch=$(mktemp -d)
-            trap 'rm -rf "$scratch"' EXIT
             if (cd "$scratch" && apt-get download python3-pip-whl >/dev/null 2>&1 && dpkg -x ./*.deb .); then
                 wheel=$(ls "$scratch"/usr/share/python-wheels/pip-*.whl 2>/dev/null | tail -n 1)
             fi
@@ -78,10 +80,18 @@ pip() {
         PIP_USER=0 "$venv/bin/python" -m pip --disable-pip-version-check "$@"
     fi
 }
+install() { pip install --quiet --no-compile --no-deps --require-hashes "$@"; } # a lock lists all dependencies
+lock=requirements/$group.txt
+
+update_pip() { # not for the demo, whose few packages would not repay it
+    awk '/^[a-z]/ { wanted = /^pip==/ } wanted' "$lock" >"$scratch/pip"
+    [ ! -s "$scratch/pip" ] || install --requirement "$scratch/pip"
+}
+
 size=
 case $group in run) size=" (60 MB to download)" ;; all) size=" (270 MB to download, 900 MB on disk)" ;; esac
-say "Installing $(grep -c == requirements/"$group".txt) packages into ${venv##*/}$size. This takes a minute or more."
-if ! pip install --quiet --no-compile --require-hashes --requirement requirements/"$group".txt; then
+say "Installing $(grep -c '^[a-z]' "$lock") packages into ${venv##*/}$size."
+if ! { update_pip && install --requirement "$lock"; }; then
     say "The packages could not be installed. The lines above say why."
     say "If pip reached no package index, set HTTPS_PROXY to the address of your proxy,"
     say "or name a mirror: pip config set global.index-url ADDRESS"

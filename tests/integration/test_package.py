@@ -129,12 +129,12 @@ def installed(built: Built) -> Iterator[Installed]:
     for name in ("home", "work"):
         (place / name).mkdir()
     try:
-        venv.create(place / "venv", with_pip=True)
+        venv.create(place / "venv", symlinks=True)
         locked = re.sub(r" \\\n( +--hash=.*\n)+", "\n", (ROOT / "requirements/all.txt").read_text())
         (place / "locked.txt").write_text(locked)  # with hashes, pip would want one of our wheel, too
         pip = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-        command = [place / "venv/bin/python", "-m", "pip", "install", "--quiet", "--no-compile"]
-        command += ["--constraint", place / "locked.txt"]
+        command = [sys.executable, "-m", "pip", "--python", place / "venv/bin/python", "install", "--quiet"]
+        command += ["--no-compile", "--constraint", place / "locked.txt"]
         done = subprocess.run(
             [*command, f"{built.wheel}[lab]"], cwd=place, env=pip, capture_output=True, text=True, check=False
         )
