@@ -18,6 +18,7 @@ from pghc.terms import Term
 
 EVERY_SECONDS = 1.0
 STANDSTILL = 10  # turns without progress after which missing rows are inserted, even if no append waits for them
+IDLE = 5  # turns that are skipped in a row while neither ZooKeeper nor the region changes
 REMEMBERED = 60  # turns: a replica that lags by more reports its progress later
 FEW = 200  # fewer entries than this are not measured
 
@@ -61,7 +62,8 @@ class Housekeeping:
     ) -> None:
         self._store, self._log, self._tell, self._stalled = store, log, tell, stalled
         self._stop = threading.Event()
-        self._standstill = 0
+        self._standstill = self._skips = 0
+        self._state: object = None
         self._cursor = Cursor()
         self._replicas = store.view.topology.region(store.view.region).replicas
         self._term: Term | None = None
@@ -94,6 +96,7 @@ class Housekeeping:
         self._primary = Reader(self._store.view, term.node, connections=1)
 
     def _turn(self) -> None:
+        skips, self._skips = self._skips, 0  # after an error, the next turn is a whole one
         term = self._log.term()
         if term != self._term:
             self._begin(term)
@@ -101,11 +104,23 @@ class Housekeeping:
         first = self._log.begins_after
         now = self._primary.ends()
         before, self._cursor = self._cursor, now.cursor
+        state, self._state = self._state, (self._log.client.last_zxid, now)
+        if skips and state == self._state:
+            self._skips = skips - 1
+        else:
+            self._tend(term, first, now, before)
+            self._skips = IDLE if state == self._state and not self._standstill else 0
+
+    def _tend(self, term: Term, first: int, now: Ends, before: Cursor) -> None:
+        """Report progress, truncate the log, and look for a stall. ``before``: the cursor of the last turn."""
+        assert self._primary
         if self._log.ordering(self._cursor.chain) != "log":  # its rows do not come from the log
             self._bound("the log of a chain with another ordering is not truncated; begin a chain with causal")
             return
         tip = self._log.check(term.node, self._cursor.position, first)
-        reports = self._log.report(self._secured.look(now), term)
+        secured, reports = self._secured.look(now), self._log.reports()
+        if secured > reports[self._log.region]:  # a report needs the quorum
+            reports = self._log.report(secured, term)
         behind = min(reports, key=reports.__getitem__)
         self._log.truncate(reports[behind])
         if tip - reports[behind] > FEW:

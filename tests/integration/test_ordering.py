@@ -120,6 +120,52 @@ def test_a_students_writer_of_twenty_lines_gets_the_queue_and_the_guard_of_the_o
     assert isinstance(told(stack.enter_context(open_writer("causal", next(iter(views.values()))))), WrongKind)
 
 
+def test_clients_that_append_again_and_again_come_to_share_one_entry(views: dict[str, View], stack: ExitStack) -> None:
+    def far(step: str) -> None:
+        time.sleep(0.2 * (step == "numbered"))
+
+    writer = stack.enter_context(Causal(views["eu-west"], far))
+    whole, deadline = threading.Event(), time.monotonic() + 60
+
+    def client() -> None:
+        while not whole.is_set() and time.monotonic() < deadline:
+            writer.append(new_id(), 30)
+
+    newest = "select count(*) from pghc.request group by position order by position desc limit 3"
+    with ThreadPoolExecutor(8) as pool:
+        clients = [pool.submit(client) for _ in range(8)]
+        until(lambda: writer.store.rows(newest) == [(8,)] * 3, 60)
+        whole.set()
+    assert not any(each.exception() for each in clients)
+
+
+def test_a_stalled_entry_does_not_hold_up_the_appends_behind_it(views: dict[str, View], stack: ExitStack) -> None:
+    stalled, over = threading.Event(), threading.Event()
+
+    def stall_once(_step: str) -> None:
+        if not stalled.is_set():
+            stalled.set()
+            over.wait(90)
+
+    writer = stack.enter_context(Causal(views["eu-west"], stall_once))
+    stack.callback(over.set)
+    writer.submit_many([new_id() for _ in range(5)], 90)
+    assert stalled.wait(30)
+    assert writer.append(new_id(), 30).zk_id == 6
+
+
+def test_idle_writers_write_nothing_to_zookeeper(views: dict[str, View], stack: ExitStack) -> None:
+    writer = stack.enter_context(Causal(views["eu-west"]))
+    writer.append(new_id())
+
+    def last_change(after: float) -> int:
+        time.sleep(after)
+        writer.log.tip()
+        return writer.log.client.last_zxid
+
+    until(lambda: last_change(0) == last_change(2 * housekeeping.EVERY_SECONDS), 60)
+
+
 def last(view: View) -> object:
     with Store(view) as store:
         return store.last()
@@ -539,6 +585,7 @@ def test_reading_the_log_waits_for_no_housekeeping(
     assert isinstance(writer, Sharing)
     position = writer.append(new_id(), 20) and writer.store.cursor().position
     monkeypatch.setattr(Sequencer, "_report", watched)  # a message to the leader and back: 0.3 s
+    monkeypatch.setattr(Sequencer, "reports", lambda *_: dict.fromkeys(views, 0))  # so each turn has progress to report
     deadline = time.monotonic() + 120
     while sum(count >= 5 for count in during) < 3:
         assert time.monotonic() < deadline, f"reads during each report: {during}"

@@ -109,6 +109,15 @@ def test_a_look_for_new_entries_is_not_cut_short_by_the_end_of_the_wait() -> Non
 # Who sleeps while others truncate what its region has settled
 
 
+def a_keeper(log: Sequencer) -> housekeeping.Housekeeping:
+    """Housekeeping without its thread, while nothing changes in ZooKeeper."""
+    log.region, log.client = "us-east", Mock(last_zxid=1)
+    with patch.object(housekeeping.threading, "Thread"):
+        keeper = housekeeping.Housekeeping(Mock(), log, print)
+    keeper._secured = housekeeping.Secured(0)
+    return keeper
+
+
 def test_a_primary_is_not_taken_for_an_old_one_when_the_log_was_truncated_after_it_was_asked() -> None:
     log, term, ends = Sequencer.__new__(Sequencer), Term(0, "us-east-primary"), [Ends(Cursor(7), 0, None)]
     log._segments = [Segment(1, 0)]
@@ -117,11 +126,11 @@ def test_a_primary_is_not_taken_for_an_old_one_when_the_log_was_truncated_after_
         log._segments = [Segment(3, 9)]  # meanwhile the region went on, and all have reported it
         return 12
 
-    keeper = housekeeping.Housekeeping.__new__(housekeeping.Housekeeping)
-    keeper._log, keeper._term, keeper._cursor, keeper._standstill = log, term, Cursor(), 0
-    keeper._secured, keeper._primary = housekeeping.Secured(0), cast(Any, SimpleNamespace(ends=lambda: ends[-1]))
+    keeper = a_keeper(log)
+    keeper._term, keeper._cursor, keeper._standstill = term, Cursor(), 0
+    keeper._primary = cast(Any, SimpleNamespace(ends=lambda: ends[-1]))
     with patch.multiple(
-        log, term=lambda: term, tip=tip, ordering=lambda _: "log", report=lambda position, _: {"us-east": position},
+        log, term=lambda: term, tip=tip, ordering=lambda _: "log", reports=lambda: {"us-east": 7},
         truncate=lambda _: 0, allow=lambda _: None,
     ):  # fmt: skip
         keeper._turn()
@@ -133,12 +142,11 @@ def test_where_a_region_stands_still_the_next_place_is_looked_at_soon_also_while
     """A look fills the place of a stranger's node. Who deletes that node first leaves one that nobody can fill."""
     log, term, looked = Sequencer.__new__(Sequencer), Term(0, "us-east-primary"), list[int]()
     log._segments = [Segment(1, 0)]
-    keeper = housekeeping.Housekeeping.__new__(housekeeping.Housekeeping)
-    keeper._log, keeper._term, keeper._cursor, keeper._standstill = log, term, Cursor(), 0
-    keeper._secured = housekeeping.Secured(0)
+    keeper = a_keeper(log)
+    keeper._term, keeper._cursor, keeper._standstill = term, Cursor(), 0
     keeper._primary = cast(Any, SimpleNamespace(ends=lambda: Ends(Cursor(7), 0, None)))
     with patch.multiple(
-        log, term=lambda: term, tip=lambda _: 8, ordering=lambda _: "log", report=lambda *_: {"us-east": 7},
+        log, term=lambda: term, tip=lambda _: 8, ordering=lambda _: "log", reports=lambda: {"us-east": 7},
         truncate=lambda _: 0, allow=lambda _: None, read=lambda first, _last: [looked.append(first)][:0],  # type: ignore[func-returns-value]
     ):  # fmt: skip
         keeper._turn()
@@ -167,12 +175,11 @@ def test_nor_does_housekeeping_take_its_region_for_an_old_one_that_has_gone_on_s
         cursors.append(moved)
         raise ClusterError("log position 8 has been truncated")
 
-    keeper = housekeeping.Housekeeping.__new__(housekeeping.Housekeeping)
-    keeper._log, keeper._term, keeper._cursor, keeper._standstill = log, term, Cursor(7), 1
-    keeper._secured = housekeeping.Secured(0)
+    keeper = a_keeper(log)
+    keeper._term, keeper._cursor, keeper._standstill = term, Cursor(7), 1
     keeper._primary = cast(Any, SimpleNamespace(ends=lambda: Ends(cursors[-1], 0, None)))
     with patch.multiple(
-        log, term=lambda: term, tip=lambda _: 12, ordering=lambda _: "log", report=lambda *_: {"us-east": 7},
+        log, term=lambda: term, tip=lambda _: 12, ordering=lambda _: "log", reports=lambda: {"us-east": 7},
         truncate=lambda _: 0, allow=lambda _: None, read=read,
     ):  # fmt: skip
         moved = Cursor(12)
