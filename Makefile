@@ -5,7 +5,7 @@ COURSE := course
 # Packages are installed without bytecode. With this variable, every process would compile them again
 unexport PYTHONDONTWRITEBYTECODE
 # Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster
-PROCESSES := 4
+PROCESSES := 6
 PYTEST = .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
 
 help: ## List the targets
@@ -30,7 +30,6 @@ check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/lint-imports
 	.venv/bin/python scripts/notebooks.py --check
 
-slow: PROCESSES := 5
 slow: all ## The long tests: losses, random faults, large histories, the installed package, the site
 	$(PYTEST) -m "slow and not kind"
 

@@ -12,6 +12,7 @@ from waiting import until
 
 from pghc.cluster import Backend, NodeStatus
 from pghc.cluster.local.embedded import Embedded
+from pghc.cluster.mesh import is_forked
 from pghc.cluster.topologies import load
 from pghc.errors import PghcError
 from pghc.store import Primary
@@ -49,6 +50,12 @@ def begun(backend: Backend) -> dict[str, View]:
             time.sleep(0.5)
         else:
             return views
+
+
+def unfork(backend: Backend) -> None:
+    """Replace a forked chain, on which replication would restart five times per second during later tests."""
+    if is_forked([backend.view(name) for name in backend.topology.names]):
+        begun(backend)
 
 
 def near() -> Topology:

@@ -13,7 +13,7 @@ from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
-from clusters import begun, embedded
+from clusters import embedded, unfork
 
 from pghc.cluster import CanPartition, CanPause, default_directory
 from pghc.cluster.kubernetes.kind import Kind, cluster_name, environment
@@ -27,7 +27,10 @@ LOG_LINES = 15
 
 
 #: The files that take longest, then the folders by how long their files take.
-LONGEST = ("test_package.py", "test_course.py", "test_losses.py")
+LONGEST = (
+    *("test_lessons.py", "test_losses.py", "test_package.py", "test_interrupted_changes.py", "test_course.py"),
+    *("test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py", "test_site.py"),
+)
 FOLDERS = ("released", "integration", "notebooks", "browser", "unit")
 
 
@@ -81,8 +84,7 @@ def left_healed(running_cluster: Embedded) -> Iterator[None]:
     """After the last test of a file, which may be followed by a lesson."""
     yield
     _heal(running_cluster)
-    if running_cluster.status().forked:  # replication would restart five times per second during the next tests
-        begun(running_cluster)
+    unfork(running_cluster)
 
 
 @pytest.fixture

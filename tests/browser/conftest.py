@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
@@ -14,6 +15,9 @@ from playwright.sync_api import Browser, Page, sync_playwright
 
 from pghc.cluster.local.embedded import Embedded
 from pghc.live import show
+
+# That file takes the pictures for README and the lessons. Its checks repeat those of test_page.py
+collect_ignore = [] if os.environ.get("PGHC_PICTURES") else ["test_pictures.py"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

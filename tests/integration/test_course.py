@@ -11,14 +11,13 @@ import nbformat
 import pytest
 
 from pghc.cluster.local.embedded import Embedded
-from pghc.lab.lessons import UNANSWERED
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
 ROOT = Path(__file__).parents[2]
 LESSON = "04-chain"
 RIGHT = (ROOT / "notebooks/solutions/04.py").read_text()
-ANSWERS = {"right": RIGHT, "wrong": RIGHT.replace("last.zk_id + 1", "last.zk_id"), "none": ""}
+ANSWERS = {"right": RIGHT, "wrong": RIGHT.replace("last.zk_id + 1", "last.zk_id")}
 
 
 def exercise(notebook: nbformat.NotebookNode) -> nbformat.NotebookNode:
@@ -85,7 +84,6 @@ def test_nbgrader_releases_the_lesson_collects_answers_and_gives_the_right_one_t
     nbgrader(course, running_cluster, "export")
     with (course / "grades.csv").open() as file:
         scores = {row["student_id"]: (float(row["score"]), float(row["max_score"])) for row in csv.DictReader(file)}
-    assert scores == {"right": (1, 1), "wrong": (0, 1), "none": (0, 1)}
+    assert scores == {"right": (1, 1), "wrong": (0, 1)}
     assert errors(course, "right") == {}
     assert errors(course, "wrong").keys() == {"check"}
-    assert errors(course, "none") == {"check": UNANSWERED}

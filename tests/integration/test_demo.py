@@ -33,7 +33,6 @@ def processes_of(demo: subprocess.Popen[str]) -> list[psutil.Process]:
     return found
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(240)
 def test_the_demo_catches_the_naive_writers_and_proves_the_causal_ones(tmp_path: Path) -> None:
     place = tmp_path / "demo"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -418,9 +420,11 @@ def test_8_the_log_keeps_what_no_replica_of_a_region_has(
 def test_8_an_append_survives_the_loss_of_its_primary_with_the_disk(cluster: Embedded, views: dict[str, View]) -> None:
     with open_writer("causal", views["us-east"]) as writer:
         rows = [writer.append(new_id(), 60) for _ in range(3)]
-    cluster.lose("us-east-primary")
-    cluster.promote("us-east")
-    cluster.up()
+    for command in ("fault lose us-east-primary", "promote us-east", "rebuild us-east-primary"):
+        words = [sys.executable, "-m", "pghc", *command.split(), "--dir", cluster.directory]
+        subprocess.run(words, check=True, timeout=180)
+    assert cluster.view("us-east").primary() != "us-east-primary"
+    assert not cluster.lacking()
     check_nothing_lost(cluster, rows)
 
 

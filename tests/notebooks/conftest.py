@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from clusters import unfork
 from lessons_run import NOTEBOOKS, Lesson
 from testbook import testbook
+from testbook.client import TestbookNotebookClient
 
 from pghc.cluster import Backend
 from pghc.cluster.local.embedded import Embedded
@@ -34,13 +37,28 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture(scope="module")
 def lesson(request: pytest.FixtureRequest) -> Iterator[Lesson]:
     """The lesson that the module's LESSON names, run to its end on a healthy cluster."""
+    with opened(request, request.param) as client:
+        client.execute()
+        yield Lesson(request.module.LESSON, client)
+
+
+@pytest.fixture(scope="module")
+def exercise(request: pytest.FixtureRequest) -> Iterator[Lesson]:
+    """The same lesson after its first cell of code, which is enough to check answers."""
+    with opened(request, "embedded") as client:
+        client.execute_cell(next(number for number, cell in enumerate(client.cells) if cell.cell_type == "code"))
+        yield Lesson(request.module.LESSON, client)
+
+
+@contextmanager
+def opened(request: pytest.FixtureRequest, where: str) -> Iterator[TestbookNotebookClient]:
     name: str = request.module.LESSON
-    fixture = {"embedded": "running_cluster", "kind": "running_kind"}[request.param]
+    fixture = {"embedded": "running_cluster", "kind": "running_kind"}[where]
     backend: Backend = request.getfixturevalue(fixture)
     if not backend.status().healthy:
         backend.up()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PGHC_BACKEND", request.param)
+        patch.setenv("PGHC_BACKEND", where)
         if isinstance(backend, Embedded):
             patch.setenv("PGHC_DIR", str(backend.directory))
         options = {
@@ -51,5 +69,5 @@ def lesson(request: pytest.FixtureRequest) -> Iterator[Lesson]:
             "iopub_timeout": CELL_SECONDS,
         }
         with testbook(NOTEBOOKS / f"{name}.ipynb", execute=False, **options) as client:
-            client.execute()
-            yield Lesson(name, client)
+            yield client
+    unfork(backend)

@@ -1,10 +1,8 @@
 """What lesson 01 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "01-one-region"
-pytestmark = pytest.mark.slow
 
 
 def test_a_paused_replica_answers_at_once_with_old_rows_and_a_position_cures_it(lesson: Lesson) -> None:

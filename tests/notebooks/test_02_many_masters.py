@@ -1,10 +1,8 @@
 """What lesson 02 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "02-many-masters"
-pytestmark = pytest.mark.slow
 
 
 def test_both_regions_sold_the_same_seat_and_an_undisputed_one_waits_behind_it(lesson: Lesson) -> None:

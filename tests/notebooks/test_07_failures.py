@@ -1,10 +1,8 @@
 """What lesson 07 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "07-failures"
-pytestmark = pytest.mark.slow
 
 
 def test_a_death_leaves_a_gap_with_numbers_alone_and_none_where_others_complete_the_entry(lesson: Lesson) -> None:

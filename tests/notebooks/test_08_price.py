@@ -1,10 +1,8 @@
 """What lesson 08 says, its run shows. Rates are compared only where orders of magnitude lie between them."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "08-price"
-pytestmark = pytest.mark.slow
 
 
 def test_the_first_two_writers_are_wrong_and_the_others_right(lesson: Lesson) -> None:

@@ -1,10 +1,8 @@
 """What lesson 09 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "09-verify"
-pytestmark = pytest.mark.slow
 
 
 def test_each_repair_of_the_forgery_moves_the_broken_link_until_only_the_others_know_better(lesson: Lesson) -> None:

@@ -1,10 +1,8 @@
 """What lesson 10 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "10-sequencer"
-pytestmark = pytest.mark.slow
 
 
 def test_each_stage_breaks_as_the_lesson_says(lesson: Lesson) -> None:

@@ -1,11 +1,9 @@
 """What lesson 11 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 from waiting import until
 
 LESSON = "11-data-centre"
-pytestmark = pytest.mark.slow
 
 
 def test_payments_are_lost_with_the_disk_and_every_entry_comes_back_from_the_log(lesson: Lesson) -> None:

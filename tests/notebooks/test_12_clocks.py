@@ -1,10 +1,8 @@
 """What lesson 12 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "12-clocks"
-pytestmark = pytest.mark.slow
 
 
 def test_last_writer_wins_forgets_an_acknowledged_sale(lesson: Lesson) -> None:

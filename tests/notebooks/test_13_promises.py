@@ -1,10 +1,8 @@
 """What lesson 13 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "13-promises"
-pytestmark = pytest.mark.slow
 KEPT = {
     "naive": "causal",
     "causal, not older": "sequentially consistent",

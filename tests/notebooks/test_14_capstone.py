@@ -4,7 +4,6 @@ import pytest
 from lessons_run import Lesson
 
 LESSON = "14-capstone"
-pytestmark = pytest.mark.slow
 
 #: Part of the model solution, its replacement, and the kinds of complaint that this can cause.
 WRONG = {
@@ -35,33 +34,38 @@ def test_the_lease_alone_is_right_while_nothing_fails_and_wrong_amid_the_faults(
     assert lesson.has_figure("answers")
 
 
-def test_the_model_solution_passes_both_stages(lesson: Lesson) -> None:
-    said = lesson.answer(lesson.solution())
+@pytest.mark.slow
+def test_the_model_solution_passes_both_stages(exercise: Lesson) -> None:
+    said = exercise.answer(exercise.solution())
     assert said.startswith("GREEN"), said
     assert "Both stages are passed" in said
 
 
 @pytest.mark.parametrize("name", WRONG)
-def test_a_typical_mistake_is_red_for_its_reason(lesson: Lesson, name: str) -> None:
+@pytest.mark.slow
+def test_a_typical_mistake_is_red_for_its_reason(exercise: Lesson, name: str) -> None:
     part, instead, kinds = WRONG[name]
-    assert lesson.solution().count(part) == 1
-    said = lesson.answer(lesson.solution().replace(part, instead))
+    assert exercise.solution().count(part) == 1
+    said = exercise.answer(exercise.solution().replace(part, instead))
     assert said.startswith(tuple(f"RED: {kind}:" for kind in kinds)), said
 
 
-def test_a_fork_without_any_fault_is_found_in_stage_1(lesson: Lesson) -> None:
-    said = lesson.answer(NAIVE)
+@pytest.mark.slow
+def test_a_fork_without_any_fault_is_found_in_stage_1(exercise: Lesson) -> None:
+    said = exercise.answer(NAIVE)
     assert said.startswith("RED: fork:"), said
     assert "This was stage 1" in said
 
 
-def test_a_cell_that_needs_the_imports_of_another_is_told_so(lesson: Lesson) -> None:
-    said = lesson.answer(lesson.solution().replace("from pghc.lab.leases import Leased, left\n", ""))
+@pytest.mark.slow
+def test_a_cell_that_needs_the_imports_of_another_is_told_so(exercise: Lesson) -> None:
+    said = exercise.answer(exercise.solution().replace("from pghc.lab.leases import Leased, left\n", ""))
     assert said.startswith("RED")
     assert "import all that it uses" in said
 
 
-def test_an_append_that_lacks_an_import_is_told_its_own_error_and_line(lesson: Lesson) -> None:
-    said = lesson.answer(lesson.solution().replace("import time\n", ""))
+@pytest.mark.slow
+def test_an_append_that_lacks_an_import_is_told_its_own_error_and_line(exercise: Lesson) -> None:
+    said = exercise.answer(exercise.solution().replace("import time\n", ""))
     assert said.startswith("RED: Your answer raised NameError: name 'time' is not defined, in line "), said
     assert "deadline = time.monotonic() + timeout" in said

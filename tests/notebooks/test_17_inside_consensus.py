@@ -2,11 +2,9 @@
 
 import re
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "17-inside-consensus"
-pytestmark = pytest.mark.slow
 
 
 def test_one_value_is_decided_unless_old_leaders_are_obeyed(lesson: Lesson) -> None:

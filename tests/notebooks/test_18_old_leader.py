@@ -1,10 +1,8 @@
 """What lesson 18 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "18-old-leader"
-pytestmark = pytest.mark.slow
 
 
 def test_a_holder_that_slept_past_its_session_is_refused_by_the_version_and_by_nothing_else(lesson: Lesson) -> None:

@@ -1,10 +1,8 @@
 """What lesson 19 says, its run shows."""
 
-import pytest
 from lessons_run import Lesson
 
 LESSON = "19-counting"
-pytestmark = pytest.mark.slow
 
 
 def test_regions_that_do_not_hear_of_each_other_lose_no_count(lesson: Lesson) -> None:

@@ -7,11 +7,13 @@ import json
 import shutil
 import subprocess
 import sys
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
 from release import ROOT, environment, pghc, unpack
 
+from pghc.chain import extend
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import ClusterError
 from pghc.verify.audit import audit_regions
@@ -27,13 +29,19 @@ def older_data(directory: Path) -> Path:
     return Path(json.loads((directory / "format-1/cluster.json").read_text())["data"])
 
 
+def valid_part(rows: list[list]) -> list[list]:
+    """A region that has fallen behind may have accepted rows of another branch of the fork."""
+    expected = extend(None, (node_id for _, node_id, _ in rows))
+    return list(takewhile(lambda row: tuple(row) == next(expected), rows))
+
+
 def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Path) -> None:
     tree, directory = tmp_path / "code", tmp_path / "cluster"
     tree.mkdir()
     command = [sys.executable, "-P", str(Path(__file__).with_name("oldest.py")), str(directory)]
     options = {"env": environment(unpack(OLDER, tree)), "cwd": tree, "stdout": subprocess.PIPE}
     made = json.loads(subprocess.run(command, **options, timeout=240, check=True).stdout)
-    longest = max(made["chains"].values(), key=len)
+    longest = max(map(valid_part, made["chains"].values()), key=len)
     lost = {name: sum(row not in longest for row in rows) for name, rows in made["chains"].items()}
     assert any(lost.values()), "the older chain should have forked"
 
