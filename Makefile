@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help demo lab watch test check slow bench kind site course fix clean
 COURSE := course
-# Packages are installed without bytecode. With this variable, every process would compile them again
+# Packages are installed without bytecode. If this variable were set, every process would compile them again
 unexport PYTHONDONTWRITEBYTECODE
 # Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster
 PROCESSES := 6

@@ -1,13 +1,12 @@
 """Alternatives to the lab's writers: one primary for all regions, or compare-and-set of the chain's end.
 
 Each is a writer with a ``write``, so it gets the same clients, processes and queue as `causal`. Each stores its entries
-with their request ids. None answers a retry with its first entry. `benchmarks.etcd` has the third alternative.
+with their request ids. None deduplicates retries. `benchmarks.etcd` has the third alternative.
 """
 
 from __future__ import annotations
 
 import json
-import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
@@ -94,14 +93,11 @@ class CompareAndSet(Base, ABC):
     """One transaction moves the chain's end and stores the batch. A writer that comes second tries again."""
 
     sequencer: Sequencer
-
-    def __init__(self, view: View, step: Step = no_step) -> None:
-        super().__init__(view, step)
-        self._turn = threading.Lock()  # the queue's threads would only compete with each other
+    entries_in_flight = 1  # a second one would only compete with the first
 
     def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
         batch = Entry(self.node_id, tuple(requests)).encode()
-        with self._turn, may_have_happened(self.node_id, "compare and set"):
+        with may_have_happened(self.node_id, "compare and set"):
             while time.monotonic() < deadline:
                 last, version = self.end()
                 rows = list(extend(last, [self.node_id] * len(requests)))
@@ -128,7 +124,7 @@ class CompareAndSet(Base, ABC):
 
     @abstractmethod
     def batches(self) -> list[bytes]:
-        """All stored batches, in order."""
+        """All stored batches, in order. They may be deleted afterwards."""
 
 
 class ZooKeeper(CompareAndSet):
@@ -150,4 +146,8 @@ class ZooKeeper(CompareAndSet):
         return isinstance(transaction.commit_async().get(timeout=20)[-1], str)
 
     def batches(self) -> list[bytes]:
-        return [self.client.get_async(f"{self.path}/{n}").get(timeout=20)[0] for n in range(self.end()[1])]
+        paths = [f"{self.path}/{number}" for number in range(self.end()[1])]
+        found = [self.client.get_async(path).get(timeout=20)[0] for path in paths]
+        for deleted in list(map(self.client.delete_async, paths)):  # they count towards the quota of the log
+            deleted.get(timeout=20)
+        return found

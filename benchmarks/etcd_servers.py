@@ -29,13 +29,13 @@ from pghc.cluster.wan import Wan
 from pghc.errors import ClusterError
 from pghc.topology import Address, Region, Topology
 
-SEA = "sea"  # a region from which all members are dialled
+SEA = "_sea"  # all members are dialled from here; no real region can have this name
 
 
 def obstacle(topology: Topology) -> str:
     """Why etcd cannot be measured on this topology; empty if it can."""
     if len(topology.names) != 3 or min(member_delays(topology).values()) < 0:
-        return "etcd needs three regions, and no detour that is shorter than the direct link"
+        return "this benchmark needs exactly three regions, and no detour that is shorter than a direct link"
     return "" if shutil.which("etcd") else "etcd is not installed (Debian: etcd-server)"
 
 

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
+from matplotlib.backend_bases import FigureCanvasBase
 from psycopg import sql
 from rich.table import Table
 from rich.text import Text
@@ -193,11 +194,15 @@ class Bench:
 
     def line(self, name: str, many: int, run: runs.Run, verdict: str) -> Line:
         line = Line(name, f"{many} x {len(self.views)}", verdict, note=f"{run.failed + run.unknown} errors")
-        if verdict == "valid":
+        if name in ALTERNATIVES and any("the log is full" in error for error in run.errors):
+            line.verdict, line.note = "not measured", "ZooKeeper's memory is full: use fewer --seconds"
+        elif verdict == "valid" and run.appends == sum(run.late.values()):
+            line.verdict, line.note = "not measured", "no append ended in time: use more --seconds"
+        elif verdict == "valid":
             # Not `run.rate`: it includes the wait for the last appends, which is long where regions starve
             rates = [(run.acknowledged[region] - run.late[region]) / self.seconds for region in self.views]
             line.rate, line.p50, line.p99 = sum(rates), run.latency_ms(0.5), run.latency_ms(0.99)
-            line.by_region = {region: round(run.latency_ms(0.5, region), 1) for region in self.views}
+            line.by_region = {at: round(run.latency_ms(0.5, at), 1) for at in self.views if run.acknowledged[at]}
             line.appends, line.slowest = run.acknowledged, min(rates)
             if name in WRITERS and run.caught_up_seconds is not None:
                 line.note += f"; all regions equal {run.caught_up_seconds:.2f} s after the end"
@@ -261,7 +266,7 @@ def timed(work: Callable[[], object]) -> float:
 
 def options() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser("pghc bench", description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="Measure fewer writers, in about a minute.")
+    parser.add_argument("--quick", action="store_true", help="Measure fewer loads, in about a minute.")
     parser.add_argument("--seconds", type=float, help="Length of each measurement. Default: 5, or 2 with --quick.")
     parser.add_argument("--topology", metavar="FILE", help="Regions and delays, as in pghc/topology.toml.")
     parser.add_argument("--json", type=Path, metavar="FILE", help="Write the numbers to this file.")
@@ -279,6 +284,13 @@ def main() -> None:
     for path in (arguments.json, arguments.figure):
         if path and not path.absolute().parent.is_dir():
             parser.error(f"cannot write {path}: its directory does not exist")
+        if path and path.is_dir():
+            parser.error(f"cannot write {path}: it is a directory")
+    if arguments.figure and arguments.figure.suffix[1:].lower() not in (
+        "",
+        *FigureCanvasBase.get_supported_filetypes(),
+    ):
+        parser.error(f"cannot draw {arguments.figure}: use a name that ends in .png or .svg")
 
     def say(text: str) -> None:
         terminal.err.print(f"  {text}", style="dim", markup=False)
@@ -349,7 +361,7 @@ def show(report: dict[str, Any]) -> None:
     """Print the comparison, then the details."""
     limits, out = report["limits"], terminal.out
     terminal.put_table(comparison(report["lines"]))
-    out.print("Clients are per region. All but locked write the appends that wait in a region together.")
+    out.print("Clients are per region. Every writer except locked batches a region's waiting appends.")
     out.print()
     table = terminal.table("raw limits", "", "of which the links take")
     for region, value in limits["create_ms"].items():

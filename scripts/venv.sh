@@ -83,7 +83,7 @@ pip() {
 install() { pip install --quiet --no-compile --no-deps --require-hashes "$@"; } # a lock lists all dependencies
 lock=requirements/$group.txt
 
-update_pip() { # not for the demo, whose few packages would not repay it
+update_pip() { # a newer pip installs faster; the demo's lock has none
     awk '/^[a-z]/ { wanted = /^pip==/ } wanted' "$lock" >"$scratch/pip"
     [ ! -s "$scratch/pip" ] || install --requirement "$scratch/pip"
 }

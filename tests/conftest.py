@@ -29,7 +29,7 @@ LOG_LINES = 15
 #: The files that take longest, then the folders by how long their files take.
 LONGEST = (
     *("test_lessons.py", "test_losses.py", "test_package.py", "test_interrupted_changes.py", "test_course.py"),
-    *("test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py", "test_site.py"),
+    *("test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py", "test_matrix.py", "test_site.py"),
 )
 FOLDERS = ("released", "integration", "notebooks", "browser", "unit")
 

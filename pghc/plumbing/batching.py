@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections import Counter, deque
@@ -36,7 +37,7 @@ RECENTLY = 1.0
 #: Entries of one process in flight. More would cost time, as each hand-over between regions takes a message.
 THREADS = 2
 
-#: Seconds that appends wait for the entry in flight before they go into another one.
+#: Seconds after which appends no longer wait for the entry in flight.
 STALLED = 0.5
 
 #: How long the next entry waits for callers that were just answered, as a share of the time that their entry took.
@@ -89,6 +90,7 @@ class Sharing(Base):
         self._sent: Counter[str] = Counter()  # requests that may be in the log, and by how many attempts
         self._doubtful: dict[str, None] = {}  # requests of callers that gave up without an answer; newest last
         self._queue: deque[str] = deque()
+        self._send_by = math.inf  # no append waits for others for more than a tenth of its time-out
         self._troubles: dict[str, PghcError] = {}  # by the name of the thread that met it
         #: Called just before an append is sent, with the seconds that it may take. Raises an error to refuse it.
         self.allowed: Callable[[float], object] = lambda _: None
@@ -135,6 +137,8 @@ class Sharing(Base):
                 if request not in self._calls:
                     self._queue.append(request)
                 self._calls.setdefault(request, []).append(call)
+            if self._queue:
+                self._send_by = min(self._send_by, call.deadline - 0.9 * timeout)
             self._arrived.notify()
         return call
 
@@ -145,6 +149,7 @@ class Sharing(Base):
             for request in call.requests:
                 self._forget(request, call)
             self._room.notify_all()
+            self._arrived.notify()
         seconds = f"{round(timeout, 1):g} s"
         why = self.trouble
         trouble = f" ({why.what})" if why else ""
@@ -193,6 +198,8 @@ class Sharing(Base):
                     batch[request] = None
             if self._queue:
                 self._arrived.notify()
+            else:
+                self._send_by = math.inf
         return list(batch)
 
     def _is_batch(self, most: int, parts: int) -> bool:
@@ -343,7 +350,7 @@ class Sharing(Base):
 class Batches(Sharing):
     """The queue in front of a writer that has ``write(requests, deadline)``.
 
-    Up to `THREADS` appends are written at once, each in its own entry. More appends share one entry, as in a group
+    With at most `THREADS` unanswered appends, each is sent at once. More appends share one entry, as in a group
     commit, because a small entry takes as long as a large one.
     """
 
@@ -354,13 +361,14 @@ class Batches(Sharing):
         self.store, self.sequencer, self.log = writer.store, writer.sequencer, writer.log
         self.store.check_chain = self.check_chain
         self._collecting = threading.Lock()
+        self._in_flight: list[float] = []  # when each entry began
         self._expected, self._linger_until = 0, 0.0
         hear = partial(self.hear, "housekeeping")
         with ExitStack() as stack:
             stack.callback(writer.close)
             stack.callback(Housekeeping(self.store, self.sequencer, hear, self._catch_up).close)
             self._resources = stack.pop_all()
-        for number in range(THREADS):
+        for number in range(getattr(writer, "entries_in_flight", THREADS)):
             threading.Thread(target=self._run, name=f"append {number} {self.node_id}", daemon=True).start()
 
     def stop(self) -> None:
@@ -370,22 +378,27 @@ class Batches(Sharing):
     def _run(self) -> None:
         while not self.closed.is_set():
             with self._collecting:
-                requests = self._collect()
-            if requests:
-                self._write(requests)
+                if not (requests := self._collect()):
+                    continue
+                self._in_flight.append(began := time.monotonic())
+            self._write(requests)
+            with self._lock:
+                self._in_flight.remove(began)
 
     def _collect(self) -> list[str]:
         """The requests of the next entry. Waits for the entry in flight, and then for its callers to append again."""
 
-        def wait(ready: Callable[[], object], timeout: float) -> bool:
-            return bool(self._arrived.wait_for(lambda: self.closed.is_set() or ready(), timeout))
+        def wait(ready: Callable[[], bool], until: float) -> None:
+            while not (ready() or self.closed.is_set()) and (left := min(until, self._send_by) - time.monotonic()) > 0:
+                self._arrived.wait(left)
 
         with self._lock:
-            if not wait(lambda: self._queue, STALLED):
+            if not self._arrived.wait_for(lambda: self._queue or self.closed.is_set(), STALLED):
                 return []
-            wait(lambda: len(self._calls) <= THREADS or self._is_batch(BATCH, parts=1), STALLED)
+            stalled = min(self._in_flight, default=0.0) + STALLED
+            wait(lambda: len(self._calls) <= THREADS or self._is_batch(BATCH, parts=1), stalled)
             if self._expected > THREADS:
-                wait(lambda: len(self._queue) >= self._expected, self._linger_until - time.monotonic())
+                wait(lambda: len(self._queue) >= self._expected, self._linger_until)
         return self.next_batch(0)
 
     def _write(self, requests: Sequence[str]) -> None:

@@ -96,7 +96,7 @@ class Housekeeping:
         self._primary = Reader(self._store.view, term.node, connections=1)
 
     def _turn(self) -> None:
-        skips, self._skips = self._skips, 0  # after an error, the next turn is a whole one
+        skips, self._skips = self._skips, 0  # after an error, the next turn is not skipped
         term = self._log.term()
         if term != self._term:
             self._begin(term)

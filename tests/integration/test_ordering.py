@@ -24,7 +24,7 @@ from pghc.chain import Row, successor
 from pghc.cluster import Backend, replacement
 from pghc.errors import BadInput, ClusterError, Conflict, Indefinite, PghcError, Unavailable, WrongKind
 from pghc.faults.injection import Faults
-from pghc.plumbing import housekeeping
+from pghc.plumbing import batching, housekeeping
 from pghc.plumbing.batching import Sharing
 from pghc.sequencer import Entry, Segment, Sequencer, position_of
 from pghc.store import Cursor, Reader, Store
@@ -139,7 +139,11 @@ def test_clients_that_append_again_and_again_come_to_share_one_entry(views: dict
     assert not any(each.exception() for each in clients)
 
 
-def test_a_stalled_entry_does_not_hold_up_the_appends_behind_it(views: dict[str, View], stack: ExitStack) -> None:
+@pytest.mark.parametrize(("limit", "timeout"), [(batching.STALLED, 1000), (1000, 20)])
+def test_an_append_waits_for_a_stalled_entry_neither_long_nor_for_much_of_its_time(
+    views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch, limit: float, timeout: float
+) -> None:
+    monkeypatch.setattr(batching, "STALLED", limit)
     stalled, over = threading.Event(), threading.Event()
 
     def stall_once(_step: str) -> None:
@@ -151,7 +155,7 @@ def test_a_stalled_entry_does_not_hold_up_the_appends_behind_it(views: dict[str,
     stack.callback(over.set)
     writer.submit_many([new_id() for _ in range(5)], 90)
     assert stalled.wait(30)
-    assert writer.append(new_id(), 30).zk_id == 6
+    assert writer.submit(new_id(), timeout).result(30).zk_id == 6
 
 
 def test_idle_writers_write_nothing_to_zookeeper(views: dict[str, View], stack: ExitStack) -> None:

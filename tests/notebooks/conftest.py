@@ -19,7 +19,7 @@ from pghc.cluster.local.embedded import Embedded
 CELL_SECONDS, LESSON_SECONDS = 300, 900
 
 #: Lessons that also run on Kubernetes, besides those about it (tests/kind/test_lessons.py).
-ON_KIND = {"00-tour", "04-chain"}
+ON_KIND = {"00-tour"}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
