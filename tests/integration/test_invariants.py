@@ -81,6 +81,7 @@ def test_1_every_acknowledged_append_is_in_every_region_once(cluster: Backend, w
     run = runs.run(cluster, writer, clients=5, seconds=3, reads=0.2)  # each appends once, however slow
     assert run.verdict.valid, str(run.verdict)
     assert run.appends > 10
+    assert 0 < sum(run.late.values()) <= 15, "only the last append of a client ends after the time"
     assert run.failed == run.unknown == 0, run.errors
     rows = the_chain({name: cluster.view(name) for name in cluster.topology.names})
     assert len(rows) == run.appends
@@ -362,6 +363,9 @@ def test_6_nothing_is_created_in_an_segment_after_its_end_was_read(views: dict[s
     logs = [sequencer.read(start + 1, positions[-1]) for sequencer in sequencers]
     assert len(logs[0]) == len(positions)
     assert all(log == logs[0] for log in logs), "the log is the same everywhere"
+    sequencers[0].rotate()
+    ended, answer = sequencers[1].take_async(Entry("a-primary", (new_id(),)))  # it has not heard of the rotation
+    assert position_of(ended, answer.get(timeout=20)) is None
 
 
 def test_6_who_was_idle_while_its_segment_was_truncated_goes_on_in_the_next(

@@ -120,23 +120,24 @@ def test_a_students_writer_of_twenty_lines_gets_the_queue_and_the_guard_of_the_o
     assert isinstance(told(stack.enter_context(open_writer("causal", next(iter(views.values()))))), WrongKind)
 
 
-def test_clients_that_append_again_and_again_come_to_share_one_entry(views: dict[str, View], stack: ExitStack) -> None:
-    def far(step: str) -> None:
-        time.sleep(0.2 * (step == "numbered"))
-
-    writer = stack.enter_context(Causal(views["eu-west"], far))
-    whole, deadline = threading.Event(), time.monotonic() + 60
-
-    def client() -> None:
-        while not whole.is_set() and time.monotonic() < deadline:
-            writer.append(new_id(), 30)
-
-    newest = "select count(*) from pghc.request group by position order by position desc limit 3"
-    with ThreadPoolExecutor(8) as pool:
-        clients = [pool.submit(client) for _ in range(8)]
-        until(lambda: writer.store.rows(newest) == [(8,)] * 3, 60)
-        whole.set()
-    assert not any(each.exception() for each in clients)
+def test_waiting_appends_share_the_next_entry_with_the_callers_that_were_just_answered(
+    views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(batching, "STALLED", 100)  # no pause of a busy machine ends a wait
+    monkeypatch.setattr(batching, "LINGER", 100)
+    numbered, proceed = threading.Event(), threading.Event()
+    writer = stack.enter_context(Causal(views["eu-west"], lambda _step: (numbered.set(), proceed.wait(60))))
+    first = writer.submit_many([new_id() for _ in range(3)], 20)
+    assert numbered.wait(30)
+    writer.submit(new_id(), 1000)
+    time.sleep(2)  # a tenth of the first time-out, which must not hurry later appends
+    proceed.set()
+    first.result(30)
+    time.sleep(0.2)
+    writer.submit_many([new_id() for _ in range(3)], 1000).result(30)
+    sizes = "select count(*) from pghc.request where zk_id > 0 group by position order by position"
+    assert writer.store.rows(sizes) == [(3,), (4,)]
+    until(lambda: not writer._in_flight, 20)
 
 
 @pytest.mark.parametrize(("limit", "timeout"), [(batching.STALLED, 1000), (1000, 20)])

@@ -152,7 +152,20 @@ def test_where_a_region_stands_still_the_next_place_is_looked_at_soon_also_while
         keeper._turn()
         assert not looked
         keeper._turn()
-        assert looked == [8]
+        keeper._turn()
+        assert looked == [8, 8]
+
+
+def test_housekeeping_rests_while_nothing_changes_and_works_at_the_first_change() -> None:
+    log = Mock(check=Mock(return_value=7), ordering=lambda _: "log", reports=lambda: {"us-east": 7})
+    keeper = a_keeper(log)
+    keeper._term, keeper._primary = log.term(), Mock(ends=lambda: Ends(Cursor(7), 0, None))
+    for _ in range(4):
+        keeper._turn()
+    assert log.truncate.call_count == 2
+    log.client.last_zxid += 1
+    keeper._turn()
+    assert log.truncate.call_count == 3
 
 
 def test_an_applier_that_slept_while_the_log_was_truncated_asks_its_region_where_to_go_on() -> None:
