@@ -12,7 +12,7 @@ def main() -> NoReturn:
     from pghc.cli import interrupts
 
     interrupts.install()
-    gc.set_threshold(50_000)  # else garbage collection takes a fifth of the time of all imports
+    gc.set_threshold(50_000)  # imports create many objects and little garbage
     try:
         with interrupts.held():  # an exception amid an import may become another one
             from pghc.cli import commands

@@ -111,7 +111,7 @@ class Processes:
         Three API nodes then need half the memory. A fork keeps this process's environment. Raises `ImportError`.
         """
         if _libc:  # elsewhere, forking without exec is not safe
-            gc.disable()  # imports leave little garbage, and looking for it takes a fifth of their time
+            gc.disable()  # imports leave little garbage
             try:
                 importlib.import_module(module)
             finally:
