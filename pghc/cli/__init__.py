@@ -20,3 +20,5 @@ def main() -> NoReturn:
     except KeyboardInterrupt:  # before a command starts its work, or after it
         sys.stderr.write(f"{interrupts.farewell()}\n")
         sys.exit(interrupts.code)
+    finally:
+        gc.freeze()  # else Python searches all objects for garbage before it ends

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import os
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NoReturn
 from uuid import UUID
@@ -138,9 +139,12 @@ def up(
 
     On a running cluster, this restarts stopped servers and restores all links.
     """
-    from pghc.cli import servers
+    from pghc.cluster.local.launch import ahead
 
-    raise typer.Exit(servers.up(topology, durable, backend, directory, json))
+    with ahead() if backend == "embedded" else nullcontext():
+        from pghc.cli import servers
+
+        raise typer.Exit(servers.up(topology, durable, backend, directory, json))
 
 
 @app.command()

@@ -229,7 +229,9 @@ def show(directory: Path | None, fast: bool) -> bool:
     if chosen.exists():
         raise BadInput(f"{chosen} exists, and the demo would delete it", "Choose another --dir.")
     interrupts.leaves("the demo's cluster is deleted")
-    return tell(Embedded(chosen, owner=True), 0 if fast or not terminal.out.is_terminal else 1)
+    backend = Embedded(chosen, owner=True)
+    backend.archive = False
+    return tell(backend, 0 if fast or not terminal.out.is_terminal else 1)
 
 
 def tell(backend: Backend, pace: float = 1.0) -> bool:

@@ -563,7 +563,7 @@ def test_a_new_cluster_does_without_a_damaged_directory_in_the_cache(
     directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     tools = replace(fetch.find_tools(print), cache=tmp_path)
-    monkeypatch.setattr(fetch, "find_tools", lambda _: tools)
+    monkeypatch.setattr(fetch, "find_tools", lambda *_, **__: tools)
     backend = Embedded(directory, small(), owner=True)
     backend.up()
     backend.down(purge=True)

@@ -48,6 +48,9 @@ MOVE_AWAY = (
     "command that copies the data from them."
 )
 
+#: While the template is made: a spare segment of the write-ahead log would be copied for every server.
+NO_SPARE_WAL = ("-c", "wal_recycle=off")
+
 Ports = Mapping[str, Mapping[str, int]]
 
 
@@ -72,7 +75,7 @@ def choose_ports(nodes: Sequence[Node]) -> dict[str, dict[str, int]]:
     """A free port for each service of each node. Raises `ClusterError`."""
     wanted = [(node.name, service) for node in nodes for service in SERVICES[node.role]]
     free: dict[str, dict[str, int]] = {node.name: {} for node in nodes}
-    for port in random.sample(PORTS, len(PORTS)):
+    for port in random.sample(PORTS, min(len(PORTS), 100 * len(wanted))):
         if not wanted:
             return free
         if is_free(port, also_reserved=False):
@@ -362,13 +365,12 @@ class Deployment:
         return hashlib.sha256(repr(parts).encode()).hexdigest()[:16]
 
     async def _copy_tree(self, source: Path, target: Path, log: Path) -> None:
-        """With owners and modes, so as this process's user, who may write to the cache."""
-        await self._run(["cp", "-Rp", source, target], log, f"copying the data to {target.name}", as_us=True)
+        await self._run(["cp", "-R", source, target], log, f"copying the data to {target.name}")
 
     async def _take(self, kept: Path, programs: Path, template: Path, log: Path) -> bool:
         """Unpack the directory that an earlier cluster has kept. Returns False if there is none, or it is damaged."""
         try:
-            if not await asyncio.to_thread(is_whole, kept):
+            if not is_whole(kept):
                 return False
             template.mkdir(mode=0o700)
             await self._run(["tar", "-xpf", kept, "-C", template], log, "unpacking the data", as_us=True)
@@ -387,16 +389,15 @@ class Deployment:
 
     async def _set_passwords(self, programs: Path, template: Path, log: Path) -> None:
         who, orders = self._cluster.credentials, self.data / "passwords.sql"
-        passwords = {
-            settings.ADMIN: who.admin_password,
-            settings.APPLICATION: who.password,
-            settings.REPLICATOR: self._cluster.replicator_password,
-        }
-        statements = [f"alter role {role} password '{word}'\n" for role, word in passwords.items()]
         # Servers log in to each other often, and a random password needs no slow hash. The other roles keep the default
         # number of rounds, because some drivers demand it
-        statements.insert(-1, "set scram_iterations = 1\n")
-        self._write(orders, "".join(statements))
+        self._write(
+            orders,
+            f"alter role {settings.ADMIN} password '{who.admin_password}'\n"
+            f"alter role {settings.APPLICATION} password '{who.password}'\n"
+            "set scram_iterations = 1\n"
+            f"alter role {settings.REPLICATOR} password '{self._cluster.replicator_password}'\n",
+        )
         # Without a server that listens. A statement that fails is not logged, because it has a password
         single = '"$1" --single -D "$2" -c log_min_error_statement=panic postgres < "$3"'
         try:
@@ -409,18 +410,24 @@ class Deployment:
         self._write(password, self._cluster.credentials.admin_password)
         try:
             await self._run(
-                [programs / "initdb", "-D", template, *settings.INITDB, "--pwfile", password], log, "initdb"
+                [programs / "initdb", "-D", template, *settings.INITDB, *NO_SPARE_WAL, "--pwfile", password],
+                log,
+                "initdb",
             )
         finally:
             password.unlink()
         first = next(node for node in self.nodes if node.role == "primary")
         self.configure_postgres(first, template)
-        server = self._processes.start(self._postgres(first.region, template), log)
+        command = self._postgres(first.region, template)
+        server = self._processes.start(replace(command, argv=[*command.argv, *NO_SPARE_WAL]), log)
         try:
             await self.wait_for_postgres(first, server, database="postgres")
             await self._fill(first)
         finally:
             await self._processes.stop([server])
+        for pattern in ("*_fsm", "*_vm"):  # a quarter of the files to copy; Postgres makes these maps again
+            for path in template.rglob(pattern):
+                path.unlink()
 
     async def _fill(self, node: Node) -> None:
         passwords = self._cluster.credentials.password, self._cluster.replicator_password

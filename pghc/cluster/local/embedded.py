@@ -6,13 +6,9 @@ This is the client side. A supervisor process owns the servers (see `pghc.cluste
 from __future__ import annotations
 
 import json
-import os
-import select
 import shutil
 import signal
 import socket
-import subprocess
-import sys
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -25,8 +21,9 @@ from pghc import errors
 from pghc import topology as topologies
 from pghc.cluster import NodeStatus, Progress, Status, losses, replacement, surroundings
 from pghc.cluster.local import fetch, migration, processes
-from pghc.cluster.local.deployment import nodes_to_run, tail
-from pghc.cluster.local.directory import SUPERVISOR, Cluster, ClusterDirectory
+from pghc.cluster.local.deployment import nodes_to_run
+from pghc.cluster.local.directory import Cluster, ClusterDirectory
+from pghc.cluster.local.launch import launch
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkState, LinkStatus
@@ -62,6 +59,9 @@ class Embedded:
     _owned: ClassVar[dict[str, socket.socket]] = {}
 
     name = "embedded"
+
+    #: Whether a first start takes some seconds longer to make the archive of classes that speeds up all later ones.
+    archive = True
 
     def __init__(
         self,
@@ -108,7 +108,8 @@ class Embedded:
                 raise ClusterError(what, "`pghc down` first: it is chosen when the servers start.")
         else:
             supervisor = self._start_supervisor(progress)
-        with self._asked(supervisor, {"op": "up", "owner": self._owner}) as (answers, connection):
+        request = {"op": "up", "owner": self._owner} | ({} if running else {"repairs": True})
+        with self._asked(supervisor, request) as (answers, connection):
             try:
                 new = _result(answers, progress).get("new", False)
             except ClusterError:
@@ -118,8 +119,13 @@ class Embedded:
                 raise
             if self._owner and not running:
                 self._owned[supervisor["key"]] = connection.dup()
-        if not new:
-            self._repair(progress)
+            try:
+                if not new:
+                    self._repair(progress)
+            finally:
+                if not running:
+                    with suppress(ClusterError):
+                        self._ask("repaired")
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
             self.news = migration.carry(older, views, fetch.find_tools(progress), progress)
@@ -278,7 +284,7 @@ class Embedded:
     def _start_supervisor(self, progress: Progress) -> dict[str, Any]:
         surroundings.prepare()
         surroundings.check_limits()
-        tools = fetch.find_tools(progress)
+        tools = fetch.find_tools(progress, archive=self.archive)
         if self._files.in_use():  # servers are stopping, or a purge would delete the files written below
             progress("waiting until the earlier servers have ended")
             deadline = time.monotonic() + ANSWER
@@ -294,47 +300,13 @@ class Embedded:
         if not cluster.complete:
             self._check_space(cluster)
         self._files.save(cluster)
-        self._launch(tools)
+        launch({"directory": str(self.directory), "tools": tools.to_json()}, ANSWER)
         deadline = time.monotonic() + ANSWER
         while time.monotonic() < deadline:
             if supervisor := self._files.supervisor():
                 return supervisor
             time.sleep(0.05)
         raise ClusterError(f"another process holds {self._files.lock}, but no supervisor answers there")
-
-    def _launch(self, tools: fetch.Tools) -> None:
-        """Start the supervisor, detached from this terminal, and wait until it accepts requests."""
-        log = self._files.log("supervisor")
-        with open(os.open(log, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600), "ab+") as output:
-            begin = output.seek(0, os.SEEK_END)
-            child = subprocess.Popen(
-                [sys.executable, "-m", SUPERVISOR],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=output,
-                start_new_session=True,
-                cwd="/",
-                env=surroundings.python_environment(),
-            )
-            assert child.stdin
-            assert child.stdout
-            try:
-                with suppress(BrokenPipeError), child.stdin as orders:
-                    text = json.dumps({"directory": str(self.directory), "tools": tools.to_json()})
-                    orders.write(text.encode() + b"\n")
-                with child.stdout as answer:
-                    said = bool(select.select([answer], [], [], ANSWER)[0])
-                    ready = answer.readline() if said else b""
-            except BaseException:  # interrupted: no request will follow
-                child.terminate()
-                child.wait(20)
-                raise
-            if not ready:
-                child.terminate()
-                child.wait(20)
-                output.seek(begin)
-                raise ClusterError(f"the supervisor did not start:\n{tail(output.read().decode(errors='replace'))}")
-            child.returncode = 0  # it outlives this process, so suppress the warning
 
     def _cluster_to_start(self) -> Cluster:
         cluster = self._files.cluster()

@@ -17,6 +17,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import warnings
 import zipfile
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -79,8 +80,11 @@ class Tools:
         return cls(Path(data["postgres"]), version, Path(data["java"]), classpath, classes, uid, Path(data["cache"]))
 
 
-def find_tools(progress: Progress) -> Tools:
-    """Find all programs, and fetch missing ones. Raises `ClusterError` with the way to install them."""
+def find_tools(progress: Progress, *, archive: bool = True) -> Tools:
+    """Find all programs, and fetch missing ones. Raises `ClusterError` with the way to install them.
+
+    Without ``archive``, a missing archive of classes is not made.
+    """
     uid = NOBODY if os.geteuid() == 0 else None
     postgres, version = _postgres()
     java = _java()
@@ -94,7 +98,7 @@ def find_tools(progress: Progress) -> Tools:
     classes = None
     with suppress(ClusterError, OSError):  # servers also start without it
         _make_directory(cache())
-        classes = class_archive(java, classpath, cache(), progress)
+        classes = class_archive(java, classpath, cache(), progress, make=archive)
     return Tools(postgres, version, java, classpath, classes, uid, cache())
 
 
@@ -215,7 +219,8 @@ def _is_sound(jar: Path, digest: str) -> bool:
 
 
 def _from_maven(home: Path) -> None:
-    from jgo.maven import MavenContext  # 0.5 s, and needed once
+    with warnings.catch_warnings(action="ignore"):  # the demo's requests cannot guess encodings, and need not
+        from jgo.maven import MavenContext  # 0.5 s, and needed once
 
     if CERTIFICATES.exists():  # requests' own list lacks an organisation's proxy
         os.environ.setdefault("REQUESTS_CA_BUNDLE", str(CERTIFICATES))

@@ -49,23 +49,32 @@ def keep(new: Path, kept: Path) -> None:
 def is_whole(path: Path) -> bool:
     """Whether a file exists and is as it was when it was kept. It then counts as used."""
     try:
-        content = memoryview(path.read_bytes())
+        with open(path, "rb") as file:
+            digest, left = hashlib.sha256(), os.fstat(file.fileno()).st_size - 32
+            while left > 0 and (block := file.read(min(left, 1 << 16))):
+                digest.update(block)
+                left -= len(block)
+            whole = digest.digest() == file.read()
     except OSError:
         return False
     with suppress(OSError):  # of another user
         os.utime(path, (time.time(), path.stat().st_mtime))  # Java refuses an archive whose jars have another mtime
-    return hashlib.sha256(content[:-32]).digest() == content[-32:]
+    return whole
 
 
-def class_archive(java: Path, classpath: tuple[Path, ...], cache: Path, progress: Callable[[str], None]) -> Path | None:
+def class_archive(
+    java: Path, classpath: tuple[Path, ...], cache: Path, progress: Callable[[str], None], *, make: bool = True
+) -> Path | None:
     """An archive of the classes of a ZooKeeper server: it saves half of each start, and servers share its pages.
 
-    None if Java cannot make it.
+    None if it is missing, and Java cannot or shall not ``make`` it.
     """
     sources = [(str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in (java, *classpath)]
     archive = cache / f"classes-{hashlib.sha256(repr((sources, _ZOO_CFG, _DUMP)).encode()).hexdigest()[:16]}.jsa"
     if is_whole(archive):  # Java notices a short file, and crashes with other damage
         return archive
+    if not make:
+        return None
     progress("archiving ZooKeeper's classes, once")
     with tempfile.TemporaryDirectory(dir=cache) as temporary:
         names, new = Path(temporary) / "names", Path(temporary) / "new.jsa"

@@ -122,7 +122,7 @@ class Processes:
     def start(self, command: Command, log: Path) -> Process:
         """Raises `OSError`."""
         begin_child = _Fork if command.module in self._preloaded else _execute
-        with _appending(log) as file:
+        with appending(log) as file:
             begin = file.tell()
             process = Process(command, log, begin, begin_child(command, file.fileno()))
         self._living.add(process)
@@ -337,7 +337,7 @@ def _die_with(parent: int) -> Callable[[], None]:
     return arrange
 
 
-def _appending(log: Path) -> IO[bytes]:
+def appending(log: Path) -> IO[bytes]:
     file = open(os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "ab")  # noqa: SIM115 -- the caller closes it
     file.seek(0, os.SEEK_END)
     return file

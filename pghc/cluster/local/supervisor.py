@@ -60,9 +60,11 @@ class Supervisor:
         self._busy, self._copying = asyncio.Lock(), asyncio.Lock()
         self._rebuilding: str | None = None  # the server whose data is being copied
         self._starting: asyncio.Task[Any] | None = None
+        self._repairing = False
         self._ending = asyncio.Event()
         self._operations: dict[str, Callable[..., Awaitable[Any]]] = {
             "up": self.up,
+            "repaired": self.repaired,
             "down": self.down,
             "nodes": self.nodes,
             "kill": self.kill,
@@ -84,16 +86,26 @@ class Supervisor:
 
     # The cluster
 
-    async def up(self, say: Say) -> dict[str, Any]:
+    async def up(self, say: Say, repairs: bool = False) -> dict[str, Any]:
+        """If the client ``repairs`` after a start, links have no delay until it has `repaired` or has ended."""
         async with self._busy:
             begin, new = time.monotonic(), not self._cluster.complete
             if self._wan is None:
                 await self._cold_start(say)
+                self._repairing = True
+                if new or not repairs:
+                    await self.repaired(say)
                 self._up_seconds = round(time.monotonic() - begin, 2)
                 self._remember()
             else:
                 await self._heal(say)
             return {"up_seconds": self._up_seconds, "new": new}
+
+    async def repaired(self, _: Say) -> None:
+        """Give the links their delays, if they still lack them since the start."""
+        if self._repairing and self._wan:
+            self._wan.heal_links()
+        self._repairing = False
 
     async def _cold_start(self, say: Say) -> None:
         for attempt in range(1, ATTEMPTS + 1):
@@ -129,8 +141,6 @@ class Supervisor:
         if new:
             await self._wait_for_streams()
             await self._wait_for("api")
-        wan.heal_links()
-        if new:
             self._cluster = replace(self._cluster, complete=True)
             self._files.save(self._cluster)
 
@@ -179,6 +189,7 @@ class Supervisor:
 
     async def _heal(self, say: Say) -> None:
         assert self._wan
+        self._repairing = False
         self._wan.heal_links()  # first, because a quorum needs links
         for node in self._deployment.nodes:
             if self._runs(node) and self._servers[node.name].paused:
@@ -223,7 +234,7 @@ class Supervisor:
                 "exit_code": process.exit_code if process else None,
                 "lack": self._deployment.lack(node),
                 "primary": self._deployment.primaries[node.region],
-                "remedy": self._remedy(node),
+                "remedy": self._remedy(node) if self._deployment.lack(node) else "",
             }
             for node, process in ((node, self._servers.get(node.name)) for node in self._deployment.nodes)
         ]
@@ -312,6 +323,7 @@ class Supervisor:
             await self._processes.stop([process])
 
     async def set_link(self, _: Say, **change: Any) -> None:
+        await self.repaired(_)
         self._running_wan().set_link(**change)
 
     async def heal_links(self, _: Say) -> None:
@@ -469,10 +481,13 @@ class Supervisor:
             if operation == self.up:
                 await self._attend(work, gone)
             send(**await work)
-            await writer.drain()
+            if owner or request.get("repairs"):
+                with suppress(OSError):
+                    await gone
+                await self.repaired(quiet)
             if owner:
-                await gone
                 self._ending.set()
+            await writer.drain()
             gone.cancel()
         writer.close()
 
@@ -508,11 +523,13 @@ async def _outcome(operation: Awaitable[Any]) -> dict[str, Any]:
 
 
 def main() -> None:
-    orders = json.loads(sys.stdin.readline())
+    if not (line := sys.stdin.readline()):
+        return
+    orders = json.loads(line)
     files = ClusterDirectory(Path(orders["directory"]))
     with open(files.lock, "w") as lock:
         if not _hold(lock, files):
-            _ready({})
+            _ready(files, {})
             return
         os.umask(0o077)
         cluster = files.cluster()
@@ -539,11 +556,13 @@ def _hold(lock: IO[str], files: ClusterDirectory) -> bool:
 
 
 async def _serve(files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard) -> None:
-    await Supervisor(files, cluster, tools, guard).serve(_ready)
+    await Supervisor(files, cluster, tools, guard).serve(partial(_ready, files))
 
 
-def _ready(message: dict[str, Any]) -> None:
-    """Answer the process that started this one, then release its terminal."""
+def _ready(files: ClusterDirectory, message: dict[str, Any]) -> None:
+    """Answer the process that started this one. Errors go to the log from now on."""
+    with processes.appending(files.log("supervisor")) as log:
+        os.dup2(log.fileno(), sys.stderr.fileno())
     sys.stdout.write(json.dumps(message) + "\n")
     sys.stdout.flush()
     with open(os.devnull, "w") as nowhere:

@@ -1,0 +1,68 @@
+"""Starts the process of a supervisor. It touches no cluster until it gets its orders, and ends if none come."""
+
+from __future__ import annotations
+
+import json
+import select
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from pghc.cluster import surroundings
+from pghc.errors import ClusterError
+
+SUPERVISOR = "pghc.cluster.local.supervisor"
+
+_waiting: list[subprocess.Popen[bytes]] = []
+
+
+@contextmanager
+def ahead() -> Iterator[None]:
+    """Start the process for a `launch` in this block now, so that it loads its modules while the caller does."""
+    surroundings.prepare()
+    try:
+        with suppress(OSError):  # `launch` tries again
+            _waiting.append(_start())
+        yield
+    finally:
+        while _waiting:
+            _end(_waiting.pop())
+
+
+def launch(orders: dict[str, Any], timeout: float) -> None:
+    """Start a supervisor, detached from this terminal, and wait until it accepts requests. Raises `ClusterError`."""
+    child = _waiting.pop() if _waiting else _start()
+    assert child.stdin and child.stdout and child.stderr  # noqa: PT018  # for the type checker
+    try:
+        with suppress(BrokenPipeError):
+            child.stdin.write(json.dumps(orders).encode() + b"\n")
+        ready = select.select([child.stdout], [], [], timeout)[0] and child.stdout.readline()
+    except BaseException:  # interrupted: no request will follow
+        _end(child)
+        raise
+    if not ready:
+        raise ClusterError("\n    ".join(["the supervisor did not start:", *_end(child).splitlines()[-12:]]))
+    for pipe in (child.stdin, child.stdout, child.stderr):
+        pipe.close()
+    child.returncode = 0  # it outlives this process, so suppress the warning
+
+
+def _start() -> subprocess.Popen[bytes]:
+    return subprocess.Popen(
+        [sys.executable, "-m", SUPERVISOR],
+        bufsize=0,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        start_new_session=True,
+        cwd="/",
+        env=surroundings.python_environment(),
+    )
+
+
+def _end(child: subprocess.Popen[bytes]) -> str:
+    """End the process. Returns its error output."""
+    child.terminate()
+    return child.communicate(timeout=20)[1].decode(errors="replace")
