@@ -10,6 +10,9 @@ compile() {
         --constraint requirements/small.in "$@" pyproject.toml
 }
 compile "$@" --all-extras --output-file requirements/all.txt requirements/build.in
-compile "$@" --constraint requirements/all.txt --output-file requirements/run.txt
+# Our dependencies need these only for what pghc does not use, and each would delay the demo
+unused=$(printf ' --no-emit-package %s' charset-normalizer click fasteners markdown-it-py mdurl platformdirs pygments)
+# shellcheck disable=SC2086
+compile "$@" --constraint requirements/all.txt $unused --output-file requirements/run.txt
 compile "$@" --constraint requirements/all.txt --extra lab --group course --output-file requirements/course.txt requirements/build.in
 compile "$@" --constraint requirements/run.txt --group site --output-file requirements/site.txt requirements/build.in
