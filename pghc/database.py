@@ -131,7 +131,7 @@ class Region(Database):
         """The cursor, and the rows of those ``requests`` that have one up to there. In one snapshot."""
         query = """select c.position, c.zk_id, c.hash, c.chain, r.request_id::text, e.* from pghc.cursor c
                    left join (pghc.request r join public.chain e using (zk_id))
-                   on r.request_id = any(%s::uuid[]) and r.zk_id <= c.zk_id"""
+                   on r.request_id = any(%b::text[]::uuid[]) and r.zk_id <= c.zk_id"""
         found = self.rows(query, list(requests), what="look up requests", timeout=timeout)
         return Cursor(*found[0][:4]), {row[4]: Row(*row[5:]) for row in found if row[4]}
 
@@ -170,7 +170,7 @@ class Region(Database):
         ids, _, positions = zip(*requests, strict=True) if requests else ((), (), ())
         with self.connection(what, writes=True, timeout=timeout) as connection:
             query = """select pghc.apply(%s, %s, %s, %s, %s, %s,
-                                         %s::bigint[], %s::text[], %s::text[], %s::uuid[], %s::bigint[])"""
+                                         %b::bigint[], %b::text[], %b::text[], %b::text[]::uuid[], %b::bigint[])"""
             columns = [list(column) for column in (zk_ids, node_ids, hashes, ids, positions)]
             applied = connection.execute(query, (old.chain, old.position, old.zk_id, *new[:3], *columns)).fetchone()
         return applied == (True,)

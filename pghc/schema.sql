@@ -45,23 +45,36 @@ create table pghc.term (single boolean primary key default true check (single), 
 insert into pghc.term (epoch) values (0);
 
 -- Advance the cursor over the entries that have arrived, save it, and notify waiting clients. The caller has locked the
--- cursor's row, whose content is c. "enable_seqscan" is off because a plan made for a short table is kept for a long one.
+-- cursor's row, whose content is c. The settings force the index: a plan made for a short table is kept for a long one.
 create function pghc.move(c pghc.cursor) returns void
-language plpgsql set search_path = '' set enable_seqscan = off as $$
+language plpgsql set search_path = '' set enable_seqscan = off set enable_sort = off as $$
 declare
-    p bigint;
-    arrived boolean := false;
+    was bigint := c.zk_id;
+    arrived pghc.early;
 begin
-    loop
-        delete from pghc.early e where e.zk_id = c.zk_id + 1 returning e.position into p;
-        exit when not found;
-        c.zk_id := c.zk_id + 1; c.position := p; arrived := true;
+    for arrived in select * from pghc.early e where e.zk_id > was order by e.zk_id loop
+        exit when arrived.zk_id <> c.zk_id + 1;
+        c.zk_id := arrived.zk_id; c.position := arrived.position;
     end loop;
-    if arrived then
+    if c.zk_id > was then
+        delete from pghc.early e where e.zk_id > was and e.zk_id <= c.zk_id;
         select e.hash into c.hash from public.chain e where e.zk_id = c.zk_id;
     end if;
     update pghc.cursor set position = c.position, zk_id = c.zk_id, hash = c.hash;
     perform pg_notify('pghc', '');
+end $$;
+
+-- Lock the cursor, because a local writer may be about to commit the rows that a replicated transaction brings. Returns
+-- the highest number that the chain had then. It is kept until the transaction ends, which saves queries for each row.
+create function pghc.locked_top() returns bigint language plpgsql set enable_seqscan = off as $$
+declare
+    settled bigint;
+begin
+    if coalesce(current_setting('pghc.top', true), '') = '' then
+        select c.zk_id into settled from pghc.cursor c for update;
+        perform set_config('pghc.top', greatest(settled, max(e.zk_id))::text, true) from public.chain e;
+    end if;
+    return current_setting('pghc.top');
 end $$;
 
 -- Makes replication idempotent. It fires only for replicated rows (enable replica), as it would slow down a local COPY.
@@ -69,7 +82,9 @@ end $$;
 -- place is left to the primary key, which refuses it.
 create function pghc.guard_chain() returns trigger language plpgsql set search_path = '' as $$
 begin
-    perform 1 from pghc.cursor for update;  -- a local writer may be about to commit the same row
+    if new.zk_id > pghc.locked_top() then
+        return new;
+    end if;
     if exists (select from public.chain c where c.zk_id = new.zk_id and c.node_id = new.node_id and c.hash = new.hash) then
         return null;
     end if;
@@ -80,7 +95,10 @@ alter table public.chain enable replica trigger guard;
 
 create function pghc.guard_request() returns trigger language plpgsql set search_path = '' as $$
 begin
-    perform 1 from pghc.cursor for update;
+    if new.zk_id > pghc.locked_top() then
+        insert into pghc.early values (new.zk_id, new.position) on conflict do nothing;
+        return new;
+    end if;
     if exists (select from pghc.request r
                where r.request_id = new.request_id and r.zk_id = new.zk_id and r.position = new.position) then
         return null;
@@ -96,12 +114,10 @@ alter table pghc.request enable replica trigger guard;
 -- regions, so n + 1 may arrive before n. Positions between two entries are void: the writer of the second had settled
 -- them.
 create function pghc.arrived() returns trigger language plpgsql set search_path = '' as $$
-declare
-    c pghc.cursor;
 begin
-    select * into c from pghc.cursor;  -- locked by the guards
-    if new.zk_id = c.zk_id + 1 then
-        perform pghc.move(c);
+    if current_setting('pghc.top') <> '' then  -- only for the first row; the guards have locked the cursor
+        perform set_config('pghc.top', '', true);
+        perform pghc.move(c) from pghc.cursor c;
     end if;
     return null;
 end $$;
