@@ -6,6 +6,8 @@ COURSE := course
 unexport PYTHONDONTWRITEBYTECODE
 # Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster
 PROCESSES := 6
+# Further arguments of pytest, such as a folder
+TESTS :=
 PYTEST = .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
 
 help: ## List the targets
@@ -21,7 +23,7 @@ watch: ## The live page in your browser; Ctrl-C stops the page and its cluster
 	@scripts/pghc.sh all watch
 
 test: check ## The checks, and all tests but the slow ones, on real servers
-	$(PYTEST) -m "not slow and not kind"
+	$(PYTEST) -m "not slow and not kind" $(TESTS)
 
 check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/ruff check .
@@ -31,7 +33,7 @@ check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/python scripts/notebooks.py --check
 
 slow: all ## The long tests: losses, random faults, large histories, the installed package, the site
-	$(PYTEST) -m "slow and not kind"
+	$(PYTEST) -m "slow and not kind" $(TESTS)
 
 bench: all ## Measure the writers and the limits of this machine
 	@.venv/bin/pghc bench
