@@ -559,6 +559,23 @@ def test_a_first_start_that_was_killed_half_way_leaves_nothing(
     assert not cluster.data.exists()
 
 
+def has_its_delays(backend: Embedded) -> bool:
+    return {link.delay_ms for link in backend.links()} == {5}
+
+
+def test_links_have_their_delays_after_a_restart(stopped: Path) -> None:
+    backend = Embedded(stopped, owner=True)
+    backend.up()
+    assert has_its_delays(backend)
+
+
+def test_links_get_their_delays_if_the_starter_dies_while_it_repairs(stopped: Path) -> None:
+    program = """import os, sys; from pghc.cluster.local.embedded import Embedded, replacement
+replacement.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
+    assert subprocess.run([sys.executable, "-c", program, stopped], timeout=200, check=False).returncode == 9
+    until("the links have their delays", lambda: has_its_delays(Embedded(stopped)))
+
+
 def test_a_new_cluster_does_without_a_damaged_directory_in_the_cache(
     directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

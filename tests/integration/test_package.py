@@ -104,6 +104,16 @@ def test_metadata_and_description_are_such_as_a_registry_takes(built: Built) -> 
     assert said.count("PASSED") == 2
 
 
+def test_the_packages_that_make_demo_installs_are_enough_to_fetch_zookeeper_and_tell_the_story(built: Built) -> None:
+    tree = built.source.parents[1] / "tree"
+    environment = {name: value for name, value in os.environ.items() if name not in ("VIRTUAL_ENV", "CONDA_PREFIX")}
+    fetch = "import pathlib, pghc.cluster.local.fetch as fetch; fetch._from_maven(pathlib.Path('jars').absolute())"
+    for command in (["scripts/pghc.sh", "run", "demo", "--fast"], [".venv/bin/python", "-c", fetch]):
+        done = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert "Warning" not in done.stderr
+
+
 # Installed
 
 
