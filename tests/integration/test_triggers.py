@@ -1,0 +1,66 @@
+"""What the triggers do with replicated rows. The tests play the subscriber, in a database that nobody replicates."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from importlib.resources import files
+from uuid import UUID
+
+import psycopg
+import pytest
+
+from pghc.cluster import Backend
+from pghc.store import complete
+
+
+@pytest.fixture
+def subscriber(cluster: Backend) -> Iterator[psycopg.Connection]:
+    """A session whose inserts count as replicated, on an empty chain."""
+    view = cluster.view("us-east")
+    at = complete(view.conninfo(view.primary(), admin=True))
+    schema = files("pghc").joinpath("schema.sql").read_text().partition("select pg_replication_origin_create")[0]
+    with psycopg.connect(**at, autocommit=True) as admin:
+        admin.execute("create database triggers")
+        try:
+            with psycopg.connect(**at | {"dbname": "triggers"}, autocommit=True) as connection:
+                connection.execute(schema)
+                connection.execute("set session_replication_role = replica")
+                yield connection
+        finally:
+            admin.execute("drop database triggers with (force)")
+
+
+def arrive(subscriber: psycopg.Connection, *numbers: int) -> None:
+    """One transaction brings these entries. Each has ten times its number as its log position."""
+    with subscriber.transaction():
+        for n in numbers:
+            subscriber.execute("insert into public.chain values (%s, 'a-primary', %s)", (n, f"hash {n}"))
+        for n in numbers:
+            subscriber.execute("insert into pghc.request values (%s, %s, %s)", (UUID(int=n), n, 10 * n))
+
+
+def numbers_in(subscriber: psycopg.Connection, table: str) -> list[int]:
+    return [n for (n,) in subscriber.execute(f"select zk_id from {table} order by zk_id".encode())]
+
+
+def cursor(subscriber: psycopg.Connection) -> tuple[object, ...] | None:
+    return subscriber.execute("select zk_id, position, hash from pghc.cursor").fetchone()
+
+
+@pytest.mark.parametrize("number", [1, 2], ids=["settled", "early"])
+def test_an_entry_that_arrives_twice_is_kept_once(subscriber: psycopg.Connection, number: int) -> None:
+    arrive(subscriber, number)
+    arrive(subscriber, number)
+    assert numbers_in(subscriber, "public.chain") == numbers_in(subscriber, "pghc.request") == [number]
+
+
+def test_the_cursor_stops_at_a_gap_until_it_is_filled(subscriber: psycopg.Connection) -> None:
+    arrive(subscriber, 1, 2, 4)
+    assert cursor(subscriber) == (2, 20, "hash 2")
+    arrive(subscriber, 3)
+    assert cursor(subscriber) == (4, 40, "hash 4")
+
+
+def test_only_entries_beyond_the_cursor_are_kept_as_early(subscriber: psycopg.Connection) -> None:
+    arrive(subscriber, 1, 2, 4)
+    assert numbers_in(subscriber, "pghc.early") == [4]
