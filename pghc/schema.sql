@@ -66,7 +66,7 @@ end $$;
 
 -- Lock the cursor, because a local writer may be about to commit the rows that a replicated transaction brings. Returns
 -- the highest number that the chain had then. It is kept until the transaction ends, which saves queries for each row.
-create function pghc.locked_top() returns bigint language plpgsql set enable_seqscan = off as $$
+create function pghc.locked_top() returns bigint language plpgsql as $$
 declare
     settled bigint;
 begin
@@ -80,7 +80,7 @@ end $$;
 -- Makes replication idempotent. It fires only for replicated rows (enable replica), as it would slow down a local COPY.
 -- Two nodes that complete the same log entry write the same row, which is accepted once. A different row in the same
 -- place is left to the primary key, which refuses it.
-create function pghc.guard_chain() returns trigger language plpgsql set search_path = '' as $$
+create function pghc.guard_chain() returns trigger language plpgsql set search_path = '' set enable_seqscan = off as $$
 begin
     if new.zk_id > pghc.locked_top() then
         return new;
@@ -93,7 +93,7 @@ end $$;
 create trigger guard before insert on public.chain for each row execute function pghc.guard_chain();
 alter table public.chain enable replica trigger guard;
 
-create function pghc.guard_request() returns trigger language plpgsql set search_path = '' as $$
+create function pghc.guard_request() returns trigger language plpgsql set search_path = '' set enable_seqscan = off as $$
 begin
     if new.zk_id > pghc.locked_top() then
         insert into pghc.early values (new.zk_id, new.position) on conflict do nothing;
