@@ -55,7 +55,7 @@ fix: all ## Apply ruff's fixes
 	.venv/bin/ruff format .
 
 clean: ## Delete your cluster with its data, .venv, and files that tools left
-	@if [ -x .venv/bin/pghc ]; then .venv/bin/pghc down --purge || true; fi
+	@if [ -x .venv/bin/python ]; then .venv/bin/python -m pghc down --purge || true; fi
 	rm -rf .venv .venv-site .venv-course docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 

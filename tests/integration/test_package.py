@@ -23,6 +23,7 @@ import httpx
 import psutil
 import pytest
 
+from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.surroundings import NETWORK
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
@@ -104,14 +105,26 @@ def test_metadata_and_description_are_such_as_a_registry_takes(built: Built) -> 
     assert said.count("PASSED") == 2
 
 
-def test_the_packages_that_make_demo_installs_are_enough_to_fetch_zookeeper_and_tell_the_story(built: Built) -> None:
-    tree = built.source.parents[1] / "tree"
+def test_the_packages_of_make_demo_are_enough_for_the_story_and_for_a_cluster(built: Built, tmp_path: Path) -> None:
     environment = {name: value for name, value in os.environ.items() if name not in ("VIRTUAL_ENV", "CONDA_PREFIX")}
+    options = {"cwd": built.source.parents[1] / "tree", "env": environment | {"PGHC_DIR": str(tmp_path / "cluster")}}
+
+    def run(*command: str, code: int = 0) -> str:
+        done = subprocess.run(command, **options, capture_output=True, text=True, check=False)
+        assert done.returncode == code, done.stdout + done.stderr
+        return " ".join(done.stderr.split())
+
+    pghc = ("scripts/pghc.sh", "run")
+    run(*pghc, "demo", "--fast")
     fetch = "import pathlib, pghc.cluster.local.fetch as fetch; fetch._from_maven(pathlib.Path('jars').absolute())"
-    for command in (["scripts/pghc.sh", "run", "demo", "--fast"], [".venv/bin/python", "-c", fetch]):
-        done = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-        assert "Warning" not in done.stderr
+    assert run(".venv/bin/python", "-c", fetch) == ""
+    try:
+        run(*pghc, "up")
+        assert "packages of the API" in run(*pghc, "fault", "kill", "us-east-api", code=2)
+        run("make", "clean")
+        assert not (tmp_path / "cluster").exists()
+    finally:
+        Embedded(tmp_path / "cluster").down(purge=True)
 
 
 # Installed

@@ -375,7 +375,9 @@ class Deployment:
             template.mkdir(mode=0o700)
             await self._run(["tar", "-xpf", kept, "-C", template], log, "unpacking the data", as_us=True)
             await self._set_passwords(programs, template, log)
-        except (ClusterError, OSError):
+        except (ClusterError, OSError) as error:
+            if os.strerror(ENOSPC) in str(error):  # initdb would fail, too
+                raise
             shutil.rmtree(template, ignore_errors=True)
             return False
         return True
@@ -469,10 +471,16 @@ class Deployment:
         except TimeoutError:
             raise ClusterError(f"{what} did not end within {PATIENCE:g} s", "Is the disk very slow?") from None
         if process.exit_code:
-            said = process.written()
-            if not said and not shutil.disk_usage(self.data).free >> 20:  # not even for the log
-                said = os.strerror(ENOSPC)
+            said = self._last_words(process)
             raise ClusterError(f"{what} failed; the end of its log:\n{tail(said)}", remedy(said))
+
+    def _last_words(self, process: Process) -> str:
+        """The end of a failed process's log. On a full disk the cause is added, because the log had no room for it."""
+        said, full = process.written(), os.strerror(ENOSPC)
+        with suppress(OSError):
+            if full not in said and not shutil.disk_usage(self.data).free >> 20:
+                return f"{said}\n{full}"
+        return said
 
     # Readiness
 
@@ -550,7 +558,7 @@ class Deployment:
         loop = asyncio.get_running_loop()
         deadline, pause = loop.time() + PATIENCE, 0.02
         while not await answers():
-            log = process.written()
+            log = process.written() if process.running else self._last_words(process)
             port = next((p for p in self.ports[node.name].values() if _says_taken(log, p)), None)
             if port:
                 raise PortTakenError(node, port)

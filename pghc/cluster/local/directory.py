@@ -25,7 +25,6 @@ from pghc.cluster.surroundings import remedy
 from pghc.errors import ClusterError
 from pghc.topology import Credentials, Topology
 
-#: The module that the supervisor runs.
 SUPERVISOR_ONCE = "pghc.backends.supervisor"  # in clusters of format 1, which may still run
 FORMAT = 5
 DAMAGED = "It holds the passwords: restore it from a copy. Without one only `pghc down --purge` and a new cluster help."

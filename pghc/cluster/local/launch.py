@@ -43,7 +43,8 @@ def launch(orders: dict[str, Any], timeout: float) -> None:
         _end(child)
         raise
     if not ready:
-        raise ClusterError("\n    ".join(["the supervisor did not start:", *_end(child).splitlines()[-12:]]))
+        why = _end(child).strip().rpartition("\n")[2] or "it gave no answer"
+        raise ClusterError(f"the supervisor did not start: {why}", surroundings.remedy(why))
     for pipe in (child.stdin, child.stdout, child.stderr):
         pipe.close()
     child.returncode = 0  # it outlives this process, so suppress the warning

@@ -339,8 +339,15 @@ class Supervisor:
             raise errors.NotRunning("the cluster is not up yet")
         return self._wan
 
+    def _check_installed(self, node: Node) -> None:
+        if node not in self._deployment.nodes:
+            raise BadInput(
+                f"{node.name} does not run, because the packages of the API were missing when the cluster started",
+                "Install them with `make all` or `pip install 'pghc[api]'`, then `pghc down` and `pghc up`.",
+            )
+
     def _server(self, node: str) -> Process:
-        self._cluster.topology.node(node)
+        self._check_installed(self._cluster.topology.node(node))
         if node not in self._servers:
             raise BadInput(f"{node} is not started yet")
         return self._servers[node]
@@ -369,6 +376,7 @@ class Supervisor:
 
     def _start(self, node: Node) -> None:
         """Start a server. Raises `ClusterError` if its data is missing or another program has taken its port."""
+        self._check_installed(node)
         if lack := self._deployment.lack(node):
             raise ClusterError(f"{node.name} cannot start: {lack}", self._remedy(node), node=node.name)
         for port in self._deployment.ports[node.name].values():
