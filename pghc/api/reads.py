@@ -53,7 +53,7 @@ class Reads:
     @property
     def readable(self) -> bool:
         """Some server of the region answered the last time."""
-        return any(cursor is not None for cursor in self.cursors.values())
+        return any(cursor is not None for cursor in list(self.cursors.values()))  # other threads add to it
 
     def close(self) -> None:
         for reader in (self._primary, *self._readers.values()):

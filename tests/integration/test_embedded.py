@@ -709,7 +709,7 @@ def little_disk() -> Iterator[Path]:
         pytest.skip("mounting is not allowed here")
     yield place
     Embedded(place / "cluster").down(purge=True)
-    subprocess.run(["umount", place], check=True)
+    subprocess.run(["umount", "--lazy", place], check=True)  # an ending supervisor still has its log open
     place.rmdir()
 
 

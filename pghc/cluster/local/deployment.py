@@ -549,7 +549,7 @@ class Deployment:
         async def answers() -> bool:
             with suppress(OSError, ValueError, TimeoutError):
                 async with asyncio.timeout(2):
-                    return bool((await ask_api(self._direct(node.name, "http")))["reads"])
+                    return bool((await ask_api(self._direct(node.name, "http"))).get("reads"))
             return False
 
         await self._wait(node, process, answers, "is not ready")
