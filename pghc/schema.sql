@@ -64,15 +64,21 @@ begin
     perform pg_notify('pghc', '');
 end $$;
 
--- Lock the cursor, because a local writer may be about to commit the rows that a replicated transaction brings. Returns
--- the highest number that the chain had then. It is kept until the transaction ends, which saves queries for each row.
+-- The triggers below run for every replicated row, while the next writer waits. To save queries they keep variables
+-- until the transaction ends. "pghc.top" is the highest number that the chain had before. "pghc.zk_id" and
+-- "pghc.position" follow the entries that arrive in order. Replication runs with an empty search_path.
+
+-- Lock the cursor, because a local writer may be about to commit the same rows, and set the variables. Returns the top.
 create function pghc.locked_top() returns bigint language plpgsql as $$
 declare
-    settled bigint;
+    c pghc.cursor;
 begin
     if coalesce(current_setting('pghc.top', true), '') = '' then
-        select c.zk_id into settled from pghc.cursor c for update;
-        perform set_config('pghc.top', greatest(settled, max(e.zk_id))::text, true) from public.chain e;
+        set local enable_seqscan = off;  -- as in pghc.move
+        select * into c from pghc.cursor for update;
+        perform set_config('pghc.top', greatest(c.zk_id, max(e.zk_id))::text, true),
+                set_config('pghc.zk_id', c.zk_id::text, true), set_config('pghc.position', c.position::text, true)
+        from public.chain e;
     end if;
     return current_setting('pghc.top');
 end $$;
@@ -80,7 +86,7 @@ end $$;
 -- Makes replication idempotent. It fires only for replicated rows (enable replica), as it would slow down a local COPY.
 -- Two nodes that complete the same log entry write the same row, which is accepted once. A different row in the same
 -- place is left to the primary key, which refuses it.
-create function pghc.guard_chain() returns trigger language plpgsql set search_path = '' set enable_seqscan = off as $$
+create function pghc.guard_chain() returns trigger language plpgsql as $$
 begin
     if new.zk_id > pghc.locked_top() then
         return new;
@@ -93,10 +99,14 @@ end $$;
 create trigger guard before insert on public.chain for each row execute function pghc.guard_chain();
 alter table public.chain enable replica trigger guard;
 
-create function pghc.guard_request() returns trigger language plpgsql set search_path = '' set enable_seqscan = off as $$
+create function pghc.guard_request() returns trigger language plpgsql as $$
+declare
+    top bigint := pghc.locked_top();
+    unused text;  -- an assignment is faster than "perform"
 begin
-    if new.zk_id > pghc.locked_top() then
-        insert into pghc.early values (new.zk_id, new.position) on conflict do nothing;
+    if new.zk_id > top and new.zk_id = current_setting('pghc.zk_id')::bigint + 1 then
+        unused := set_config('pghc.zk_id', new.zk_id::text, true);
+        unused := set_config('pghc.position', new.position::text, true);
         return new;
     end if;
     if exists (select from pghc.request r
@@ -113,11 +123,18 @@ alter table pghc.request enable replica trigger guard;
 -- Moves the cursor at the end of a replicated transaction, so once for all of its entries. Entries come from several
 -- regions, so n + 1 may arrive before n. Positions between two entries are void: the writer of the second had settled
 -- them.
-create function pghc.arrived() returns trigger language plpgsql set search_path = '' as $$
+create function pghc.arrived() returns trigger language plpgsql as $$
+declare
+    c pghc.cursor;
 begin
     if current_setting('pghc.top') <> '' then  -- only for the first row; the guards have locked the cursor
         perform set_config('pghc.top', '', true);
-        perform pghc.move(c) from pghc.cursor c;
+        select * into c from pghc.cursor;
+        if current_setting('pghc.zk_id')::bigint > c.zk_id then
+            c.zk_id := current_setting('pghc.zk_id'); c.position := current_setting('pghc.position');
+            select e.hash into c.hash from public.chain e where e.zk_id = c.zk_id;
+        end if;
+        perform pghc.move(c);
     end if;
     return null;
 end $$;

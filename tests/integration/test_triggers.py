@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from importlib.resources import files
+from random import Random
 from uuid import UUID
 
 import psycopg
@@ -61,6 +62,16 @@ def test_the_cursor_stops_at_a_gap_until_it_is_filled(subscriber: psycopg.Connec
     assert cursor(subscriber) == (4, 40, "hash 4")
 
 
-def test_only_entries_beyond_the_cursor_are_kept_as_early(subscriber: psycopg.Connection) -> None:
-    arrive(subscriber, 1, 2, 4)
-    assert numbers_in(subscriber, "pghc.early") == [4]
+def test_the_cursor_is_before_the_first_gap_however_entries_arrive(subscriber: psycopg.Connection) -> None:
+    chance, arrived, end = Random(1), {1}, 1
+    arrive(subscriber, 1)
+    for _ in range(200):
+        first = max(1, end + chance.choice([-2, 1, 1, 1, 2, 4]))
+        numbers = sorted(range(first, first + chance.randint(1, 5)), reverse=chance.random() < 0.2)
+        arrive(subscriber, *numbers)
+        arrived.update(numbers)
+        while end + 1 in arrived:
+            end += 1
+        assert cursor(subscriber) == (end, 10 * end, f"hash {end}")
+        assert numbers_in(subscriber, "pghc.early") == sorted(n for n in arrived if n > end)
+    assert numbers_in(subscriber, "pghc.request") == sorted(arrived)
