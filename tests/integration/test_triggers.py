@@ -1,4 +1,4 @@
-"""What the triggers do with replicated rows. The tests play the subscriber, in a database that nobody replicates."""
+"""What the triggers do with replicated rows. The tests play the subscriber, in a database that is not replicated."""
 
 from __future__ import annotations
 
