@@ -7,15 +7,16 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
+import psycopg
 import pytest
 from waiting import until
 
-from pghc.cluster import Backend, NodeStatus
+from pghc.cluster import Backend, NodeStatus, bootstrap
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.topologies import load
 from pghc.errors import PghcError
-from pghc.store import Primary
+from pghc.store import Primary, complete
 from pghc.topology import Topology, View
 from pghc.workload import chains
 
@@ -56,6 +57,23 @@ def unfork(backend: Backend) -> None:
     """Replace a forked chain, on which replication would restart five times per second during later tests."""
     if is_forked([backend.view(name) for name in backend.topology.names]):
         begun(backend)
+
+
+#: The schema without its end, the replication origin and the publication: a server can have that origin only once.
+SCRATCH_SCHEMA = bootstrap.schema().partition("select pg_replication_origin_create")[0]
+
+
+@contextmanager
+def scratch_database(view: View) -> Iterator[psycopg.Connection]:
+    """A superuser's connection to an empty database on the view's primary. It is dropped at the end."""
+    at = complete(view.conninfo(view.primary(), admin=True))
+    with psycopg.connect(**at, autocommit=True) as admin:
+        admin.execute("create database scratch")
+        try:
+            with psycopg.connect(**at | {"dbname": "scratch"}, autocommit=True) as connection:
+                yield connection
+        finally:
+            admin.execute("drop database scratch with (force)")
 
 
 def near() -> Topology:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from contextlib import ExitStack
 from dataclasses import replace
-from importlib.resources import files
 
 import psycopg
 import pytest
+from clusters import SCRATCH_SCHEMA, scratch_database
 from kazoo.exceptions import ConnectionLoss
 
 from pghc.cluster import Backend
@@ -75,21 +75,13 @@ def test_a_command_of_kazoos_lock_is_tried_once_and_not_for_ever(cluster: Backen
 
 def test_the_schema_fits_postgres_19_too(cluster: Backend) -> None:
     """Postgres 19 gives `pg_replication_origin_session_setup` a second parameter; here its catalog says so."""
-    view = cluster.view("us-east")
-    at = complete(view.conninfo(view.primary(), admin=True))
-    schema = files("pghc").joinpath("schema.sql").read_text().partition("select pg_replication_origin_create")[0]
-    with psycopg.connect(**at, autocommit=True) as admin:
-        admin.execute("create database nineteen")
-        try:
-            with psycopg.connect(**at | {"dbname": "nineteen"}) as later:
-                later.execute("set allow_system_table_mods = on")
-                later.execute(
-                    "update pg_proc set pronargs = 2, proargtypes = '25 23' "
-                    "where proname = 'pg_replication_origin_session_setup'"
-                )
-                later.execute(schema)
-        finally:
-            admin.execute("drop database nineteen with (force)")
+    with scratch_database(cluster.view("us-east")) as later:
+        later.execute("set allow_system_table_mods = on")
+        later.execute(
+            "update pg_proc set pronargs = 2, proargtypes = '25 23' "
+            "where proname = 'pg_replication_origin_session_setup'"
+        )
+        later.execute(SCRATCH_SCHEMA)
 
 
 def test_a_connection_ends_its_waits_with_every_version_of_psycopg_that_is_allowed(

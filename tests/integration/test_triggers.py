@@ -3,32 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from importlib.resources import files
 from random import Random
 from uuid import UUID
 
 import psycopg
 import pytest
+from clusters import SCRATCH_SCHEMA, scratch_database
 
 from pghc.cluster import Backend
-from pghc.store import complete
 
 
 @pytest.fixture
 def subscriber(cluster: Backend) -> Iterator[psycopg.Connection]:
     """A session whose inserts count as replicated, on an empty chain."""
-    view = cluster.view("us-east")
-    at = complete(view.conninfo(view.primary(), admin=True))
-    schema = files("pghc").joinpath("schema.sql").read_text().partition("select pg_replication_origin_create")[0]
-    with psycopg.connect(**at, autocommit=True) as admin:
-        admin.execute("create database triggers")
-        try:
-            with psycopg.connect(**at | {"dbname": "triggers"}, autocommit=True) as connection:
-                connection.execute(schema)
-                connection.execute("set session_replication_role = replica")
-                yield connection
-        finally:
-            admin.execute("drop database triggers with (force)")
+    with scratch_database(cluster.view("us-east")) as connection:
+        connection.execute(SCRATCH_SCHEMA)
+        connection.execute("set session_replication_role = replica")
+        yield connection
 
 
 def arrive(subscriber: psycopg.Connection, *numbers: int) -> None:
