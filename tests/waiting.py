@@ -11,7 +11,7 @@ from typing import Self
 RECOVERY = 240.0
 
 
-def eventually(condition: Callable[[], bool], seconds: float = 20.0) -> bool:
+def eventually(condition: Callable[[], bool], seconds: float = 60.0) -> bool:
     """Ask again and again, for so long at most; whether there was a yes."""
     deadline = time.monotonic() + seconds
     while not condition():

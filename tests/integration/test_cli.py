@@ -483,6 +483,7 @@ def test_an_exercise_leaves_no_directory_behind_but_the_one_of_the_histories(
     assert list(path.parent.iterdir()) == [path]
 
 
+@pytest.mark.timeout(600)  # the first start of JupyterLab compiles it
 def test_a_lab_on_a_cluster_that_ran_already_says_that_it_still_runs(pghc: Pghc, cluster: Embedded) -> None:
     with pghc.start("lab", "--no-browser", "--port", "0") as lab:
         assert lab.stdout

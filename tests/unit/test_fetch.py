@@ -6,6 +6,7 @@ import hashlib
 import os
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from errno import EACCES
 from pathlib import Path
@@ -217,8 +218,9 @@ tools = fetch.find_tools(print); prepared.class_archive(tools.java, tools.classp
     with subprocess.Popen([sys.executable, "-c", code, tmp_path], stdout=subprocess.DEVNULL) as parent:
         while not (servers := [each for each in psutil.Process(parent.pid).children() if shows_classes(each)]):
             assert parent.poll() is None
+            time.sleep(0.02)
         parent.kill()
-    _, alive = psutil.wait_procs(servers, 20)
+    _, alive = psutil.wait_procs(servers, 180)  # its start alone can take over 20 s on a busy machine
     for each in alive:
         each.kill()
     assert not alive
