@@ -21,4 +21,5 @@ def main() -> NoReturn:
         sys.stderr.write(f"{interrupts.farewell()}\n")
         sys.exit(interrupts.code)
     finally:
+        interrupts.finish()
         gc.freeze()  # else Python searches all objects for garbage before it ends

@@ -23,6 +23,7 @@ MOMENT = 0.1
 code = 0  # the exit code, once a signal has ended the command's work
 _installed = False
 _raised = False
+_again = False  # the timer is set to repeat an interruption
 _holds = 0
 _left = ""
 _limit: Limit | None = None
@@ -34,7 +35,17 @@ def install() -> None:
     _installed = True
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _signalled)
-    signal.signal(signal.SIGALRM, _overdue)
+    signal.signal(signal.SIGALRM, _timer_expired)
+    sys.unraisablehook = _repeat_if_ignored
+
+
+def finish() -> None:
+    """The command has ended, so no interruption is repeated from now on."""
+    global _again
+    sys.unraisablehook = sys.__unraisablehook__
+    if _again:
+        signal.alarm(GRACE)
+        _again = False
 
 
 def leaves(text: str) -> None:
@@ -117,7 +128,29 @@ def _raise_if_due() -> None:
         raise KeyboardInterrupt if code == 128 + signal.SIGINT else SystemExit(code)
 
 
-def _overdue(_number: int, _frame: FrameType | None) -> NoReturn:
+def _repeat_if_ignored(ignored: sys.UnraisableHookArgs) -> None:
+    """Python ignores an exception in a finalizer. If that was the interruption, raise it again in a millisecond."""
+    global _raised, _again
+    if code and ignored.exc_type in (KeyboardInterrupt, SystemExit):
+        _raised, _again = False, True
+        signal.setitimer(signal.ITIMER_REAL, 0.001)
+    else:
+        sys.__unraisablehook__(ignored)
+
+
+def _timer_expired(_number: int, frame: FrameType | None) -> None:
+    global _again
+    if not _again:
+        _overdue()
+    if frame and frame.f_code is _repeat_if_ignored.__code__:  # there it would be ignored, too
+        signal.setitimer(signal.ITIMER_REAL, 0.001)
+    else:
+        signal.alarm(GRACE)
+        _again = False
+        _raise_if_due()
+
+
+def _overdue() -> NoReturn:
     if not code and _limit:
         last = _limit.last_words()
         sys.stdout.flush()
