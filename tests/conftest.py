@@ -5,6 +5,7 @@ With ``PGHC_DIR`` set, the tests use the embedded cluster there instead and leav
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 import signal
@@ -21,6 +22,7 @@ from pghc.cluster.local.embedded import Embedded
 
 # Whatever starts the tests may ignore Ctrl-C, as a shell does for what runs in the background; processes inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+gc.set_threshold(50_000)  # a full collection stops all threads for half a second, also amid a test of a time-out
 
 #: Of each server's log, how many of the lines written during a failed test to print.
 LOG_LINES = 15
