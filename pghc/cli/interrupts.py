@@ -23,7 +23,7 @@ MOMENT = 0.1
 code = 0  # the exit code, once a signal has ended the command's work
 _installed = False
 _raised = False
-_again = False  # the timer is set to repeat an interruption
+_deadline = 0.0  # of the clean-up
 _holds = 0
 _left = ""
 _limit: Limit | None = None
@@ -36,16 +36,12 @@ def install() -> None:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _signalled)
     signal.signal(signal.SIGALRM, _timer_expired)
-    sys.unraisablehook = _repeat_if_ignored
 
 
 def finish() -> None:
-    """The command has ended, so no interruption is repeated from now on."""
-    global _again
-    sys.unraisablehook = sys.__unraisablehook__
-    if _again:
+    """The command has ended, so the interruption is not repeated while Python exits."""
+    if code:
         signal.alarm(GRACE)
-        _again = False
 
 
 def leaves(text: str) -> None:
@@ -93,7 +89,7 @@ def limited(seconds: float, last_words: Callable[[], int]) -> Iterator[Limit]:
     """End this process unless the block ends within ``seconds``."""
     global _limit
     limit = Limit(time.monotonic() + seconds, last_words)
-    if not _installed:  # the process is not ours to end
+    if not _installed or code:  # the process is not ours to end, or it is ending already
         yield limit
         return
     _limit = limit
@@ -112,12 +108,12 @@ def farewell() -> str:
 
 
 def _signalled(number: int, _frame: FrameType | None) -> None:
-    global code
+    global code, _deadline
     if code:
         say("Still cleaning up. This ends by itself.\n")
         return
-    code = 128 + number
-    signal.alarm(GRACE)
+    code, _deadline = 128 + number, time.monotonic() + GRACE
+    signal.alarm(1)
     _raise_if_due()
 
 
@@ -128,25 +124,14 @@ def _raise_if_due() -> None:
         raise KeyboardInterrupt if code == 128 + signal.SIGINT else SystemExit(code)
 
 
-def _repeat_if_ignored(ignored: sys.UnraisableHookArgs) -> None:
-    """Python ignores an exception in a finalizer. If that was the interruption, raise it again in a millisecond."""
-    global _raised, _again
-    if code and ignored.exc_type in (KeyboardInterrupt, SystemExit):
-        _raised, _again = False, True
-        signal.setitimer(signal.ITIMER_REAL, 0.001)
-    else:
-        sys.__unraisablehook__(ignored)
-
-
-def _timer_expired(_number: int, frame: FrameType | None) -> None:
-    global _again
-    if not _again:
+def _timer_expired(_number: int, _frame: FrameType | None) -> None:
+    """Each second after a signal, raise it again if it was lost: finalizers and some libraries ignore exceptions."""
+    global _raised
+    if time.monotonic() >= _deadline:
         _overdue()
-    if frame and frame.f_code is _repeat_if_ignored.__code__:  # there it would be ignored, too
-        signal.setitimer(signal.ITIMER_REAL, 0.001)
-    else:
-        signal.alarm(GRACE)
-        _again = False
+    signal.alarm(1)
+    if sys.exception() is None:  # a clean-up would be handling one
+        _raised = False
         _raise_if_due()
 
 

@@ -1,54 +1,57 @@
-"""A signal ends a command's work even if it comes where Python ignores exceptions."""
+"""A signal ends a command's work even if it comes where exceptions are ignored."""
 
 from __future__ import annotations
 
-import signal
 import subprocess
 import sys
 
 import pytest
 
 PROGRAM = """
-import signal, time
+import atexit, contextlib, signal, time
 from pghc.cli import commands, interrupts, main
 
 class Garbage:
     def __del__(self):
-        {finalizer}
+        signal.raise_signal(signal.SIGINT)
+
+def library():
+    with contextlib.suppress(BaseException):
+        signal.raise_signal(signal.SIGTERM)
+    with contextlib.suppress(BaseException):
+        time.sleep(100)
+
+def slowly(text, seconds):
+    time.sleep(seconds)
+    print(text)
 
 def command():
     interrupts.GRACE = {grace}
+    atexit.register(slowly, "exited", 1.2)
     try:
-        Garbage()
-        time.sleep({work})
+        {loser}()
+        with interrupts.limited(100, int):
+            time.sleep(100)
     finally:
-        time.sleep({clean_up})
-        print("cleaned up")
+        slowly("cleaned up", {clean_up})
 
 commands.main = command
 main()
 """
 
 
-def run(finalizer, work=100, clean_up=0.2, grace=20):
-    code = PROGRAM.format(finalizer=finalizer, work=work, clean_up=clean_up, grace=grace)
+def run(loser, clean_up=1.2, grace=30):
+    code = PROGRAM.format(loser=loser, clean_up=clean_up, grace=grace)
     return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=90, check=False)
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_a_signal_during_a_finalizer_ends_the_work_and_the_command_cleans_up(number):
-    done = run(f"signal.raise_signal({number:d})")
-    assert (done.returncode, done.stdout) == (128 + number, "cleaned up\n"), done.stderr
-    assert "Traceback" not in done.stderr
+@pytest.mark.parametrize(("loser", "code"), [("Garbage", 130), ("library", 143)])
+def test_a_lost_signal_still_ends_the_work_but_not_the_clean_up(loser, code):
+    done = run(loser)
+    assert (done.returncode, done.stdout) == (code, "cleaned up\nexited\n"), done.stderr
 
 
-def test_the_clean_up_after_such_a_signal_has_its_time_out():
-    done = run("signal.raise_signal(signal.SIGINT)", clean_up=100, grace=1)
+def test_the_clean_up_after_a_lost_signal_has_its_time_out():
+    done = run("Garbage", clean_up=100, grace=2)
     assert done.returncode == 130
-    assert "did not end within 1 s" in done.stderr
-
-
-def test_another_error_in_a_finalizer_is_printed_and_ends_nothing():
-    done = run("1 / 0", work=0)
-    assert (done.returncode, done.stdout) == (0, "cleaned up\n")
-    assert "ZeroDivisionError" in done.stderr
+    assert "did not end within 2 s" in done.stderr
