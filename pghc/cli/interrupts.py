@@ -39,7 +39,7 @@ def install() -> None:
 
 
 def finish() -> None:
-    """The command has ended, so the interruption is not repeated while Python exits."""
+    """The work has ended, so the interruption is not repeated from now on."""
     if code:
         signal.alarm(GRACE)
 

@@ -47,6 +47,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
         settings = jupyter(copy.directory, port, browser=browser, first=first)
         LabApp.launch_instance([f"--{name}={value}" for name, value in settings.items()])
     finally:
+        interrupts.finish()  # JupyterLab catches the interruption, and returns
         interrupts.install()  # JupyterLab replaced our handlers
         if ours:
             with interrupts.held(), terminal.bar("stopping the cluster"):
