@@ -122,14 +122,13 @@ class Broadcast(Sharing):
             self._follow()
             return
         try:
-            self._answer_known()
-            cursor = self.store.cursor()
+            cursor = self._catch_up()
             while not self.closed.is_set() and applier.node == self.store.node:
                 self._notice(cursor)
                 end = self._wait_beyond(cursor, 0.5)
                 self.hear(self._apply.__name__, None)
                 if end == cursor.position:  # nothing new for long, or another session has moved the region
-                    cursor = self.store.cursor()
+                    cursor = self._catch_up()
                 else:
                     cursor = self._apply_entries(applier, cursor, self._read_ahead(cursor, end))
         finally:
@@ -147,7 +146,7 @@ class Broadcast(Sharing):
         new, rows, requests = fold(cursor, entries)
         if new == cursor:  # a new chain begins here, and its first writer will move the cursor
             self.store.wait_for(cursor.position + 1, 1.0)
-            return self.store.cursor()
+            return self._catch_up()
         self.check_chain(cursor.chain)
         try:
             applied = applier.apply(cursor, new, rows, requests)
@@ -156,8 +155,7 @@ class Broadcast(Sharing):
             new, rows, requests = fold(cursor, entries, self.store.known(asked)[1])
             applied = applier.apply(cursor, new, rows, requests)
         if not applied:  # a `causal` writer was faster, or this session was deposed
-            self._answer_known()
-            return self.store.cursor()
+            return self._catch_up()
         self.answer({request: row for (request, _, _), row in zip(requests, rows, strict=True)})
         if len(rows) < sum(len(entry.requests) for entry in entries):
             self._answer_known()
@@ -177,6 +175,12 @@ class Broadcast(Sharing):
         if end > before.position and self.store.wait_for(before.position + 1, PATIENCE).place == before.place:
             depose(self.store)
         self._answer_known()
+
+    def _catch_up(self) -> Cursor:
+        """The region's cursor. Another writer may have moved it past appends that wait here, so answer those."""
+        cursor = self.store.cursor()
+        self._answer_known()
+        return cursor
 
     def _answer_known(self) -> None:
         if asked := self.sent_requests():

@@ -70,6 +70,28 @@ def test_causal_and_broadcast_share_a_chain(views: dict[str, View], stack: ExitS
     assert verify_chain(chain).valid
 
 
+def test_a_broadcast_append_that_a_causal_writer_inserted_is_answered(views, stack, monkeypatch):
+    causal, broadcast = (stack.enter_context(open_writer(name, views["us-east"])) for name in ("causal", "broadcast"))
+    broadcast.append(new_id(), 30)
+    stopped, go, read = threading.Event(), threading.Event(), broadcast.store.cursor
+    stack.callback(go.set)
+
+    def read_late(*arguments, **options):
+        if threading.current_thread().name.startswith("_apply"):
+            stopped.set()
+            go.wait(60)
+        return read(*arguments, **options)
+
+    monkeypatch.setattr(broadcast.store, "cursor", read_late)
+    assert stopped.wait(30)
+    tip = causal.sequencer.tip()
+    call = broadcast.submit_many([new_id()], 60)
+    until(lambda: causal.sequencer.tip() > tip)
+    assert causal.append(new_id(), 30).zk_id == 3
+    go.set()
+    assert [row.zk_id for row in call.result(20)] == [2]
+
+
 @pytest.mark.parametrize(("first", "second"), [("naive", "causal"), ("causal", "naive"), ("numbered", "locked")])
 def test_a_chain_is_ordered_in_one_way_and_another_writer_is_refused_before_it_sends_anything(
     views: dict[str, View], stack: ExitStack, first: str, second: str
