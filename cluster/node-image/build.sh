@@ -40,17 +40,17 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
 }
 
 binaries() { # Go's own cache knows what is up to date
-  local v flags="-s -w"
+  local v flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false) # -w would drop the debugging data anyway
   for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
     flags+=" -X $v.gitVersion=$kubernetes -X $v.gitMajor=1 -X $v.gitMinor=34 -X $v.gitTreeState=clean"
     flags+=" -X $v.gitCommit=$kubernetes -X $v.buildDate=2026-01-01T00:00:00Z"
   done
   module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose dependencies are locked here
-    (cd "$here/modules/$1" && compile "$1" go build -v -mod=mod -trimpath -ldflags "$flags" -o "$bin/$2" "${@:3}")
+    (cd "$here/modules/$1" && compile "$1" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
   }
-  export CGO_ENABLED=0 GOBIN=$bin
+  export CGO_ENABLED=0 GOBIN=$bin GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
   mkdir -p "$bin"
-  compile kind go install -v -trimpath -ldflags "-s -w" sigs.k8s.io/kind@$kind
+  compile kind go install -v "${quick[@]}" -ldflags "-s -w" sigs.k8s.io/kind@$kind
   module coredns "" .
   module kubernetes "" k8s.io/kubernetes/cmd/{kubectl,kubeadm,kubelet,kube-proxy,kube-scheduler,kube-controller-manager,kube-apiserver}
   module etcd etcd go.etcd.io/etcd/server/v3
