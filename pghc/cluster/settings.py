@@ -238,6 +238,9 @@ JVM = (
     "-Djute.maxbuffer=4194304",
     "-Dzookeeper.preAllocSize=4096",
     "-Dzookeeper.jmx.log4j.disable=true",
+    # No pools of worker threads: for a few dozen clients, handing a request over costs more than answering it.
+    "-Dzookeeper.nio.numWorkerThreads=0",
+    "-Dzookeeper.commitProcessor.numWorkerThreads=0",
     # A new leader within about a second. By default, the throttler delays the end of a loaded leader by 10 s.
     "-Dzookeeper.fastleader.minNotificationInterval=200",
     "-Dzookeeper.fastleader.maxNotificationInterval=1000",
