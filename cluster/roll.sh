@@ -7,6 +7,7 @@
 set -euo pipefail
 [ $# -gt 0 ] && [ -f "$1/kustomization.yaml" ] || { echo "Usage: $0 DIRECTORY [kubectl's options]" >&2; exit 2; }
 unset CDPATH KUBECTL_EXTERNAL_DIFF # the exit code of kubectl's own diff is needed
+export KUBECTL_OPENAPIV3_PATCH=false # else apply and diff read the whole schema again for each object, five times as slow
 root=$(cd "$(dirname "$0")/.." && pwd)
 directory=$1; shift
 options=("$@")
@@ -67,9 +68,8 @@ sets() { # sets REGION: each and the number of its last change
 first=() last=()
 for region in "${regions[@]}"; do if leads "$region"; then last+=("$region"); else first+=("$region"); fi; done
 for region in "${first[@]}" "${last[@]}"; do
-  # Use diff: apply reports stateful sets as "configured" although nothing changed. By default, diff reads the whole schema again for
-  # each object, which takes a second
-  if KUBECTL_OPENAPIV3_PATCH=false k "$region" diff -k "$directory/$region" >/dev/null 2>&1; then continue; fi
+  # Use diff: apply reports stateful sets as "configured" although nothing changed
+  if k "$region" diff -k "$directory/$region" >/dev/null 2>&1; then continue; fi
   echo "applying what has changed in $region"
   before=$(sets "$region")
   k "$region" apply -k "$directory/$region" >/dev/null

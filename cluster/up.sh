@@ -283,16 +283,21 @@ refuse_for_gone_pods() {
 }
 
 wait_for_pods() {
-  local wanted ready mesh all=${#names[@]} said='' begin=$SECONDS deadline=$((SECONDS + 600))
+  local wanted ready mesh all=${#names[@]} said='' quiet=$SECONDS deadline=$((SECONDS + 600))
   while :; do
     read -r ready wanted < <(k get statefulsets,deployments -A -l $label -o jsonpath='{range .items[*]}{.status.observedGeneration}{"="}{.metadata.generation} {.status.readyReplicas} {.spec.replicas} {.status.updatedReplicas}{"\n"}{end}' |
       awk '{ n = NF == 4 ? $2 : 0; want = NF == 4 ? $3 : $2; r += n < $4 ? n : $4; w += want } END { print r + 0, w + 0 }')
     mesh=$(k get jobs -A -l $label -o jsonpath='{range .items[*]}{.status.succeeded}{"\n"}{end}' | grep -c 1 || true)
     if [ "$ready" = "$wanted" ] && [ "$mesh" = "$all" ]; then break; fi
-    [ "$made" = new ] || unblock
-    # a server that has lost its data needs a command, not time
-    if [ "$made" != new ] && [ "$mesh" = "$all" ] && [ $((SECONDS - begin)) -gt 5 ] && { servers; [ -s "$work/lacks" ]; } && [ $((ready + $(wc -l < "$work/lacks"))) -ge "$wanted" ]; then break; fi
-    if [ "$said" != "$ready $mesh" ]; then step "$ready of $wanted servers are ready, $mesh of $all regions are part of the mesh"; said="$ready $mesh"; fi
+    if [ "$said" != "$ready $mesh" ]; then
+      step "$ready of $wanted servers are ready, $mesh of $all regions are part of the mesh"
+      said="$ready $mesh" quiet=$SECONDS
+    elif [ "$made" != new ] && [ $((SECONDS - quiet)) -ge 5 ]; then # look for a cause, but rarely: it slows the starting pods
+      unblock
+      # a server that has lost its data needs a command, not time
+      if [ "$mesh" = "$all" ] && { servers; [ -s "$work/lacks" ]; } && [ $((ready + $(wc -l < "$work/lacks"))) -ge "$wanted" ]; then break; fi
+      quiet=$SECONDS
+    fi
     [ $SECONDS -lt $deadline ] || fail "after $((SECONDS - start)) s not every server is ready" "Repair what is listed below, then run cluster/up.sh again to continue."
     sleep 1
   done

@@ -67,6 +67,14 @@ PART_OF = {"app.kubernetes.io/part-of": "pghc"}
 #: Kubernetes' first node port. All of the lab's are fixed, so Kubernetes assigns none of them to another Service.
 FIRST_NODE_PORT = 30000
 
+#: A single control plane needs no election. With one, its programs wait for their own old lease after a restart, and
+#: exit if a busy machine delays its renewal. kind uses this version of the configuration up to Kubernetes 1.35.
+NO_LEADER_ELECTION = {
+    "apiVersion": "kubeadm.k8s.io/v1beta3",
+    "kind": "ClusterConfiguration",
+    **{program: {"extraArgs": {"leader-elect": "false"}} for program in ("controllerManager", "scheduler")},
+}
+
 #: An image that is the same wherever and whenever it is pulled.
 PINNED = re.compile(r"[^@\s]+@sha256:[0-9a-f]{64}")
 
@@ -111,6 +119,7 @@ def kind_config(topology: Topology, name: str, free: Iterator[int]) -> Json:
         "name": name,
         # Containers would not start on a machine that does not let Kubernetes change oom scores
         "containerdConfigPatches": ['[plugins."io.containerd.grpc.v1.cri"]\n  restrict_oom_score_adj = true\n'],
+        "kubeadmConfigPatches": [json.dumps(NO_LEADER_ELECTION)],
         "nodes": [
             {"role": "control-plane", "extraPortMappings": mappings},
             *({"role": "worker", "labels": {REGION_LABEL: region}} for region in topology.names),
