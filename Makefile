@@ -22,8 +22,15 @@ lab: ## The lessons in JupyterLab, with a running cluster; Ctrl-C stops both
 watch: ## The live page in your browser; Ctrl-C stops the page and its cluster
 	@scripts/pghc.sh all watch
 
-test: check ## The checks, and all tests but the slow ones, on real servers
+test: all ## The checks, and all tests but the slow ones, on real servers
+	@$(MAKE) --no-print-directory --jobs 2 check .venv/.warm
 	$(PYTEST) -m "not slow and not kind" $(TESTS)
+
+# Without this, every process of the first run would compile the same modules and prepare ZooKeeper. The tests report errors
+.venv/.warm: .venv/.installed-all
+	@.venv/bin/python -m pytest --collect-only >/dev/null 2>&1 || true
+	@.venv/bin/python -c 'from pghc.cluster.local.fetch import find_tools; find_tools(print)' >/dev/null 2>&1 || true
+	@touch $@
 
 check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/ruff check .
