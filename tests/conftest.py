@@ -30,15 +30,19 @@ LOG_LINES = 15
 
 #: The files that take longest, then the folders by how long their files take.
 LONGEST = (
-    *("test_lessons.py", "test_losses.py", "test_package.py", "test_interrupted_changes.py", "test_course.py"),
-    *("test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py", "test_matrix.py", "test_site.py"),
+    *("test_lessons.py", "test_losses.py", "test_package.py", "test_course.py", "test_site.py"),
+    *("test_interrupted_changes.py", "test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py"),
+    *("test_data.py", "test_interrupts.py", "test_matrix.py", "test_lowest.py", "test_embedded.py"),
+    *("test_invariants.py", "test_atomicity.py", "test_nemesis.py"),
 )
-FOLDERS = ("released", "integration", "notebooks", "browser", "unit")
+FOLDERS = ("released", "browser", "integration", "notebooks", "unit")
+#: It pauses the cluster on Kubernetes, which other tests would have to wait for.
+LAST = "test_clusters.py"
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Begin with the longest files, so that at the end no process works alone."""
-    places = {name: place for place, name in enumerate((*LONGEST, *FOLDERS))}
+    places = {name: place for place, name in enumerate((*LONGEST, *FOLDERS, LAST))}
     items.sort(key=lambda item: places.get(item.path.name, places.get(item.path.parent.name, 0)))
 
 

@@ -18,7 +18,7 @@ import pytest
 
 from pghc.cluster.kubernetes import programs
 from pghc.cluster.kubernetes.kind import Kind
-from pghc.cluster.kubernetes.manifests import Images, cut, pod, write
+from pghc.cluster.kubernetes.manifests import NO_LEADER_ELECTION, Images, cut, pod, write
 from pghc.cluster.topologies import load
 
 ROOT = Path(__file__).parents[2]
@@ -63,7 +63,10 @@ def name(region: str, kind: Kind) -> str:
 
 @pytest.fixture(scope="module")
 def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
-    """Two clusters of one node in the network of the big one, with its node image and its images."""
+    """Two clusters of one node in the network of the big one, with its node image and its images.
+
+    The big one is paused meanwhile: even at rest it needs half a core.
+    """
     kind, directory = running_kind, tmp_path_factory.mktemp("clusters")
     environment = programs.environment() | {
         "KUBECONFIG": str(directory / "kubeconfig"),
@@ -80,6 +83,7 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
         own = World(environment | {"KUBECONFIG": str(directory / region)}, plain.images, plain.out)
         patch = '[plugins."io.containerd.grpc.v1.cri"]\n  restrict_oom_score_adj = true\n'
         config = {"kind": "Cluster", "apiVersion": "kind.x-k8s.io/v1alpha4", "containerdConfigPatches": [patch]}
+        config["kubeadmConfigPatches"] = [json.dumps(NO_LEADER_ELECTION)]
         command = ("kind", "create", "cluster", "--name", cluster, "--image", node_image, "--config", "-")
         own.run(*command, seconds=400, text=json.dumps(config))
         own.run("kubectl", "config", "rename-context", f"kind-{cluster}", region)
@@ -102,7 +106,9 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
         own.run("kubectl", "apply", "-f", "-", text="\n".join(map(json.dumps, volumes)))
         return pinned
 
+    machines = list(kind.access.machines())
     try:
+        plain.run("docker", "pause", *machines)
         with ThreadPoolExecutor(2) as pool:
             pinned, _ = pool.map(make, REGIONS)
         merged = {"KUBECONFIG": ":".join(str(directory / region) for region in REGIONS)}
@@ -111,8 +117,10 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
         plain.run("kubectl", "config", "use-context", REGIONS[0])
         yield World(environment, Images(*(pinned[each] for each in ("postgres", "zookeeper", "pghc"))), plain.out)
     finally:
-        for region in REGIONS:
-            plain.run("kind", "delete", "cluster", "--name", name(region, kind))
+        try:
+            plain.run("kind", "delete", "clusters", *(name(region, kind) for region in REGIONS))
+        finally:
+            plain.run("docker", "unpause", *machines)
 
 
 def volume(region: str, name: str) -> dict[str, object]:
