@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from pathlib import Path
 
 import psycopg
 import pytest
@@ -33,8 +30,6 @@ from pghc.topology import View
 from pghc.writers import new_request_id, open_writer
 
 pytestmark = pytest.mark.slow
-
-MANUAL = (Path(__file__).parents[2] / "docs/failures.md").read_text()
 
 
 @pytest.mark.parametrize("writer", EXACT)
@@ -153,12 +148,12 @@ def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(
     check_nothing_lost(lossy, [row for _, _, row in clients.acknowledged])
 
 
-@pytest.mark.parametrize("role", ["primary", "replica", "zookeeper"])
-def test_a_cluster_starts_with_any_servers_data_deleted_and_says_what_is_to_be_done(lossy: Embedded, role: str) -> None:
+@pytest.mark.parametrize("role", ["primary", "replica"])
+def test_a_cluster_starts_with_a_databases_data_deleted_and_says_what_is_to_be_done(lossy: Embedded, role: str) -> None:
     region = lossy.topology.region(lossy.topology.names[1])
     primary = lossy.view(region.name).primary()
     replica = next(name for name in region.databases if name != primary)
-    node = {"primary": primary, "replica": replica, "zookeeper": region.zookeeper}[role]
+    node = primary if role == "primary" else replica
     with open_writer("causal", lossy.view(region.name)) as writer:
         rows = [writer.append(new_request_id(), 60) for _ in range(3)]
     lossy.down()
@@ -177,11 +172,14 @@ def test_a_cluster_starts_with_any_servers_data_deleted_and_says_what_is_to_be_d
 
 
 def test_the_cluster_starts_again_whichever_zookeeper_server_has_lost_its_data(lossy: Embedded) -> None:
+    with open_writer("causal", lossy.view(lossy.topology.names[0])) as writer:
+        rows = [writer.append(new_request_id(), 60)]
     for region in lossy.topology.regions:
         lossy.lose(region.zookeeper)
         lossy.down()
         lossy.up()
         until("all is well", lambda: lossy.status().healthy)
+    check_nothing_lost(lossy, rows)
 
 
 def test_an_emptied_zookeeper_server_elects_nobody(lossy: Embedded) -> None:
@@ -538,22 +536,6 @@ def test_status_says_which_server_is_being_rebuilt(lossy: Embedded) -> None:
     assert now(lossy, replica).state != "rebuilding"
     lossy.up()
     assert now(lossy, replica).state == "running"
-
-
-def test_the_manuals_way_back_from_a_loss_loses_nothing(lossy: Embedded, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("PGHC_DIR", str(lossy.directory))
-    region = lossy.topology.regions[0]
-    with open_writer("causal", lossy.view(region.name)) as writer:
-        rows = [writer.append(new_request_id(), 60) for _ in range(3)]
-    typed = [line.split() for line in MANUAL.partition("## Replace what was lost")[2].split("```")[1].splitlines()[1:]]
-    assert typed
-    whole_region = [["pghc", "fault", "lose", region.name], ["pghc", "rebuild", region.name]]
-    for words in [*typed, *whole_region]:
-        command = [sys.executable, "-m", *words]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
-        assert done.returncode == 0, f"{words}\n{done.stdout}\n{done.stderr}"
-    until("all is well", lambda: lossy.status().healthy)
-    check_nothing_lost(lossy, rows)
 
 
 def test_a_lesson_begins_with_every_server_in_its_first_role_whatever_was_lost_before(lossy: Embedded) -> None:

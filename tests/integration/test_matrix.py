@@ -78,7 +78,8 @@ def test_a_death_leaves_a_gap_or_stops_the_others_where_the_matrix_says(cluster:
             return quiet(came, "us-east")
 
         took, more = stopped(), 1 if said(writer, 4) else 5
-        while took > for_long and more:  # whom a death stops it stops each time, and a busy machine does not
+        # A stall that the death causes comes each time, and one of a busy machine does not
+        while took > for_long >= longest and more:
             took, more = min(took, stopped()), more - 1
         longest = max(longest, took)
     assert bool(missing) == said(writer, 2), missing
