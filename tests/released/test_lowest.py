@@ -1,0 +1,16 @@
+"""Users may have any version of a dependency that pyproject.toml allows."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+from release import ROOT
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1500)
+@pytest.mark.usefixtures("released")
+def test_released_interfaces_work_with_the_lowest_version_of_each_dependency() -> None:
+    done = subprocess.run(["scripts/lowest.sh"], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
