@@ -29,7 +29,7 @@ test: all ## The checks, and all tests but the slow ones, on real servers
 # Without this, every process of the first run would compile the same modules and prepare ZooKeeper. The tests report errors
 .venv/.warm: .venv/.installed-all
 	@.venv/bin/python -m pytest --collect-only >/dev/null 2>&1 || true
-	@.venv/bin/python -c 'from pghc.cluster.local.fetch import find_tools; find_tools(print)' >/dev/null 2>&1 || true
+	@.venv/bin/python -c 'from pghc.cluster.local.fetch import find_tools; find_tools(print)' 2>/dev/null || true
 	@touch $@
 
 check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Test with the lowest version of each dependency that pyproject.toml allows: users may have any version from there on.
+# Usage: scripts/lowest.sh DIRECTORY, in which it makes the environment
 set -euo pipefail
+venv=$(cd "${1:?an empty directory}" && pwd)
 cd "$(dirname "$0")/.."
-venv=$(mktemp -d)
-trap 'rm -rf "$venv"' EXIT
 pip=(.venv/bin/python -m pip --disable-pip-version-check)
 UV_DEFAULT_INDEX=$("${pip[@]}" config get global.index-url 2>/dev/null || echo https://pypi.org/simple) # uv does not read pip's
 export UV_DEFAULT_INDEX
@@ -11,4 +11,4 @@ export UV_DEFAULT_INDEX
 "${pip[@]}" --python "$venv/bin/python" install --quiet uv
 "$venv/bin/uv" pip install --quiet --python "$venv/bin/python" --resolution lowest-direct \
   --editable '.[lab]' 'pytest>=9' 'pytest-timeout>=2.4' 'testbook>=0.4.2'
-"$venv/bin/python" -m pytest tests/released -m "not slow"
+exec "$venv/bin/python" -m pytest tests/released -m "not slow"

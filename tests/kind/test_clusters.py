@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -63,10 +64,7 @@ def name(region: str, kind: Kind) -> str:
 
 @pytest.fixture(scope="module")
 def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
-    """Two clusters of one node in the network of the big one, with its node image and its images.
-
-    The big one is paused meanwhile: even at rest it needs half a core.
-    """
+    """Two clusters of one node in the network of the big one, with its node image and its images."""
     kind, directory = running_kind, tmp_path_factory.mktemp("clusters")
     environment = programs.environment() | {
         "KUBECONFIG": str(directory / "kubeconfig"),
@@ -106,9 +104,12 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
         own.run("kubectl", "apply", "-f", "-", text="\n".join(map(json.dumps, volumes)))
         return pinned
 
-    machines = list(kind.access.machines())
-    try:
-        plain.run("docker", "pause", *machines)
+    with ExitStack() as stack:
+        if kind.cluster.endswith("-test"):  # cluster/test.sh removes it next, and even at rest it needs half a core
+            for machine in kind.access.machines():
+                plain.run("docker", "pause", machine)
+                stack.callback(plain.run, "docker", "unpause", machine)
+        stack.callback(plain.run, "kind", "delete", "clusters", *(name(region, kind) for region in REGIONS))
         with ThreadPoolExecutor(2) as pool:
             pinned, _ = pool.map(make, REGIONS)
         merged = {"KUBECONFIG": ":".join(str(directory / region) for region in REGIONS)}
@@ -116,11 +117,6 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
         (directory / "kubeconfig").write_text(text)
         plain.run("kubectl", "config", "use-context", REGIONS[0])
         yield World(environment, Images(*(pinned[each] for each in ("postgres", "zookeeper", "pghc"))), plain.out)
-    finally:
-        try:
-            plain.run("kind", "delete", "clusters", *(name(region, kind) for region in REGIONS))
-        finally:
-            plain.run("docker", "unpause", *machines)
 
 
 def volume(region: str, name: str) -> dict[str, object]:

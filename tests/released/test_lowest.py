@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+from tempfile import TemporaryDirectory
 
 import pytest
 from release import ROOT
@@ -10,7 +11,7 @@ from release import ROOT
 
 @pytest.mark.slow
 @pytest.mark.timeout(1500)
-@pytest.mark.usefixtures("released")
 def test_released_interfaces_work_with_the_lowest_version_of_each_dependency() -> None:
-    done = subprocess.run(["scripts/lowest.sh"], cwd=ROOT, capture_output=True, text=True, check=False)
+    with TemporaryDirectory(prefix="pghc-lowest-") as venv:
+        done = subprocess.run(["scripts/lowest.sh", venv], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
