@@ -4,10 +4,11 @@
 # Options go to uv: `scripts/lock.sh --upgrade` takes newer versions, without it only what must change changes.
 set -eu
 cd "$(dirname "$0")/.."
+# jsonschema works without rfc3987-syntax, whose import would delay JupyterLab and each process of the tests by a second
 compile() {
     "${UV:-uv}" pip compile --quiet --universal --python-version 3.11 --generate-hashes \
         --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh \
-        --constraint requirements/small.in "$@" pyproject.toml
+        --no-emit-package rfc3987-syntax --no-emit-package lark --constraint requirements/small.in "$@" pyproject.toml
 }
 compile "$@" --all-extras --output-file requirements/all.txt requirements/build.in
 # Our dependencies need these only for what pghc does not use, and each would delay the demo
