@@ -33,7 +33,7 @@ LONGEST = (
     *("test_lessons.py", "test_losses.py", "test_package.py", "test_course.py", "test_site.py"),
     *("test_interrupted_changes.py", "test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py"),
     *("test_data.py", "test_interrupts.py", "test_matrix.py", "test_lowest.py", "test_embedded.py"),
-    *("test_invariants.py", "test_atomicity.py", "test_nemesis.py"),
+    *("test_invariants.py", "test_atomicity.py", "test_nemesis.py", "test_quorum.py", "test_missteps.py"),
 )
 FOLDERS = ("released", "browser", "integration", "notebooks", "unit")
 #: It pauses the cluster on Kubernetes, which other tests would have to wait for.
