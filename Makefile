@@ -4,8 +4,9 @@
 COURSE := course
 # Packages are installed without bytecode. If this variable were set, every process would compile them again
 unexport PYTHONDONTWRITEBYTECODE
-# Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster
-PROCESSES := 6
+# Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster.
+# Even a cluster at rest uses the processor, so on two cores a sixth process costs more than it saves
+PROCESSES := 5
 # Further arguments of pytest, such as a folder
 TESTS :=
 PYTEST = .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
