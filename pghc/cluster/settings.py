@@ -228,6 +228,7 @@ JVM = (
     "-Xss256k",
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
+    "-XX:CompileThresholdScaling=5",  # most code of the start is never used again
     "-XX:MaxMetaspaceSize=48m",
     "-XX:ReservedCodeCacheSize=24m",
     "-XX:-UsePerfData",

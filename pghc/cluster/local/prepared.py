@@ -7,29 +7,18 @@ from __future__ import annotations
 
 import hashlib
 import os
-import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from pghc.cluster.settings import JVM_NO_TLS, ZOOKEEPER_MAIN
+from pghc.cluster.local.rehearsal import OPTIONS, list_classes
 from pghc.cluster.surroundings import environment
 
 #: Days after which a file that no cluster has used is deleted, when another of its kind is made.
 UNUSED = 30
-
-#: For a server that is alone. The kernel chooses two of its ports.
-_ZOO_CFG = """
-dataDir=./.
-initLimit=9
-syncLimit=9
-standaloneEnabled=false
-admin.enableServer=false
-server.1=127.0.0.1:0:{};127.0.0.1:0
-"""
 
 #: Java 24 and later also link the classes ahead of time, which saves a quarter of each start.
 _DUMP = ("-Xshare:dump", "-XX:+IgnoreUnrecognizedVMOptions", "-XX:+AOTClassLinking")
@@ -70,7 +59,7 @@ def class_archive(
     None if it is missing, and Java cannot or shall not ``make`` it.
     """
     sources = [(str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in (java, *classpath)]
-    archive = cache / f"classes-{hashlib.sha256(repr((sources, _ZOO_CFG, _DUMP)).encode()).hexdigest()[:16]}.jsa"
+    archive = cache / f"classes-{hashlib.sha256(repr((sources, OPTIONS, _DUMP)).encode()).hexdigest()[:16]}.jsa"
     if is_whole(archive):  # Java notices a short file, and crashes with other damage
         return archive
     if not make:
@@ -79,7 +68,7 @@ def class_archive(
     with tempfile.TemporaryDirectory(dir=cache) as temporary:
         names, new = Path(temporary) / "names", Path(temporary) / "new.jsa"
         command = [str(java), "-XX:+UseSerialGC", "-cp", os.pathsep.join(map(str, classpath))]
-        _learn_classes(command, names)
+        list_classes(command, names)
         output([*command, *_DUMP, f"-XX:SharedClassListFile={names}", f"-XX:SharedArchiveFile={new}"])
         if not new.exists():
             return None
@@ -88,28 +77,13 @@ def class_archive(
     return archive
 
 
-def _learn_classes(java: list[str], names: Path) -> None:
-    """Run a ZooKeeper server until it leads, and write the names of the classes that it uses.
-
-    It ends by itself, also if we are killed: it inherits a socket that has its election port, and gives up after a
-    second.
-    """
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        (names.parent / "zoo.cfg").write_text(_ZOO_CFG.format(taken.getsockname()[1]))
-        (names.parent / "myid").write_text("1")
-        options = [*JVM_NO_TLS, "-Dzookeeper.electionPortBindRetry=1", f"-XX:DumpLoadedClassList={names}"]
-        output([*java, *options, ZOOKEEPER_MAIN, "zoo.cfg"], names.parent, inherited=[taken.fileno()])
-
-
-def output(command: list[str], directory: Path | str = "/", *, inherited: Sequence[int] = ()) -> str:
+def output(command: list[str]) -> str:
     """What a short program prints. Empty if it does not start or takes longer than 30 s."""
     try:
         done = subprocess.run(
             command,
-            cwd=directory,
+            cwd="/",
             env=environment() | {"LC_ALL": "C.UTF-8"},
-            pass_fds=inherited,
             capture_output=True,
             text=True,
             timeout=30,
