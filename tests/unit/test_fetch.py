@@ -15,7 +15,7 @@ from typing import Any
 import psutil
 import pytest
 
-from pghc.cluster.local import fetch, prepared
+from pghc.cluster.local import fetch, prepared, rehearsal
 from pghc.errors import ClusterError
 
 
@@ -203,6 +203,15 @@ def test_what_was_prepared_once_is_not_prepared_again() -> None:
     said: list[str] = []
     assert fetch.find_tools(lambda _: None) == fetch.find_tools(said.append)
     assert said == []
+
+
+def test_the_archive_has_the_classes_of_a_server_that_leads_and_answers(tmp_path: Path) -> None:
+    tools = fetch.find_tools(lambda _: None)
+    rehearsal.list_classes([str(tools.java), "-cp", os.pathsep.join(map(str, tools.classpath))], tmp_path / "names")
+    names = (tmp_path / "names").read_text().split()
+    assert "org/apache/zookeeper/server/quorum/Leader" in names
+    assert "org/apache/zookeeper/proto/GetDataResponse" in names
+    assert "@cp" in names, "Java lists what the classes refer to only when it exits in order"
 
 
 def shows_classes(process: psutil.Process) -> bool:
