@@ -168,6 +168,8 @@ class _Region:
     def mark_end(self) -> None:
         """Keep the end of this server's write-ahead log. A subscriber that confirms it has received everything."""
         self.end = None
+        if self.state is None:  # another question would only time out, too
+            return
         with suppress(PghcError):
             self.end = self.reader.rows("select pg_current_wal_lsn()::text", what="read the log's end")[0][0]
 
@@ -203,6 +205,8 @@ def _behind(regions: Sequence[_Region], *, by_log: bool) -> dict[str, str]:
 
 def _forked(regions: Sequence[_Region]) -> bool:
     """Whether two regions differ in the last place that both have. After a fork, all later hashes differ."""
+    if not all(region.state for region in regions):
+        return False
     tops = [region.state[3].zk_id for region in regions if region.state and region.state[3]]
     try:
         held = {tuple(row) for region in regions for row in region.holds(min(tops, default=0))}

@@ -47,6 +47,7 @@ def run(
     progress: Progress | None = None,
     during: Callable[[Crew], None] | None = None,
     make: Callable[[View], Writer] | None = None,
+    patience: float = 30.0,
     **settings: Unpack[Settings],
 ) -> Run:
     """Let clients in each region append with ``writer``. Raises `BadInput`, `ClusterError`, and `InUse` if another
@@ -55,10 +56,11 @@ def run(
     ``writer``: its name, or several as in `assign`. ``make`` instead returns your own writer for a region, whose
     clients are threads of this program. ``fresh``: begin an empty chain instead of continuing the present one.
     ``during``: called in a thread when the clients begin, to inject faults. It must end when its `Crew` has ended.
+    ``patience``: seconds to wait in the end for a region that is behind and makes no progress.
     ``settings``: those of the clients, see `Settings`.
     """
     plan = Settings(clients=2, seconds=5.0, reads=0.0, timeout=10.0, in_flight=0, seed=0) | settings
-    _check(plan, own=make is not None)
+    _check(plan, patience, own=make is not None)
     views = {name: backend.view(name) for name in backend.topology.names}
     for name in regions or ():
         backend.topology.region(name)
@@ -82,6 +84,7 @@ def run(
         now = [backend.view(name) for name in views]  # a region may have failed over
         settle = partial(
             catch_up,
+            limit=patience,
             still=5.0 if kinds and all(kind.ordered for kind in kinds) else 1.0,  # healed servers need time
             by_log=bool(kinds) and all(kind.exactly_once for kind in kinds),
         )
@@ -97,7 +100,7 @@ def run(
         return _result(writer, path, crew.results(), settled, ended, behind)
 
 
-def _check(plan: Settings, *, own: bool) -> None:
+def _check(plan: Settings, patience: float, *, own: bool) -> None:
     clients, seconds, reads, timeout = plan["clients"], plan["seconds"], plan["reads"], plan["timeout"]
     if not (1 <= clients <= 1000 and 0 < seconds <= 86_400 and 0 <= reads <= 100 and timeout > 0):
         raise BadInput(
@@ -106,6 +109,8 @@ def _check(plan: Settings, *, own: bool) -> None:
         )
     if not 0 <= plan["in_flight"] <= IN_FLIGHT or (own and plan["in_flight"]):
         raise BadInput(f"{plan['in_flight']} appends in flight", f"Use 1 to {IN_FLIGHT}, with a writer of the lab.")
+    if not 0 < patience <= 86_400:
+        raise BadInput(f"patience={patience:g}", "Use more than 0 seconds, and at most a day.")
 
 
 def assign(writer: str, regions: Sequence[str]) -> list[tuple[str, str]]:

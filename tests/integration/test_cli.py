@@ -12,7 +12,6 @@ import tempfile
 import time
 from collections import Counter
 from contextlib import ExitStack, nullcontext
-from functools import partial
 from hashlib import md5
 from pathlib import Path
 from typing import Any
@@ -25,6 +24,7 @@ from waiting import eventually, until
 from pghc.chain import Row, link
 from pghc.cli.commands import main
 from pghc.cluster.local.embedded import Embedded
+from pghc.errors import BadInput
 from pghc.faults.injection import Faults
 from pghc.lab.lessons import judge
 from pghc.store import Reader, Store
@@ -409,11 +409,16 @@ def test_a_history_that_cannot_be_written_is_refused_before_the_run(pghc: Pghc, 
     assert time.monotonic() - begin < 15
 
 
+def test_a_run_refuses_a_patience_that_is_no_time(running_cluster: Embedded) -> None:
+    for patience in (0, -1, float("nan"), float("inf")):
+        with pytest.raises(BadInput, match="patience"):
+            runs.run(running_cluster, patience=patience)
+
+
 @pytest.mark.parametrize("how", [pytest.param("cut off", marks=pytest.mark.slow), "killed"])
 def test_a_run_whose_region_is_away_in_the_end_could_not_tell_and_says_why(
-    pghc: Pghc, cluster: Embedded, history: Path, monkeypatch: pytest.MonkeyPatch, how: str
+    pghc: Pghc, cluster: Embedded, history: Path, how: str
 ) -> None:
-    monkeypatch.setattr(runs, "catch_up", partial(runs.catch_up, limit=3))
     faults, away = Faults(cluster), ExitStack()
 
     def go_away(crew: runs.Crew) -> None:
@@ -430,7 +435,7 @@ def test_a_run_whose_region_is_away_in_the_end_could_not_tell_and_says_why(
         crew.end()
 
     with away:
-        run = runs.run(cluster, "causal", seconds=60, timeout=2, during=go_away, history_path=history)
+        run = runs.run(cluster, "causal", seconds=60, timeout=2, patience=3, during=go_away, history_path=history)
         assert run.verdict.valid is None, str(run.verdict)
         assert "ap-south" in run.verdict.reason
         assert "ap-south" in run.behind
