@@ -21,11 +21,13 @@ from pghc.workload.runs import Run
 if TYPE_CHECKING:
     from pghc.lab.lab import Lab
 
-#: Seconds that a command may take, and that a client of an API node waits for an answer.
-COMMAND, ANSWER = 180.0, 10.0
+#: Seconds that a command may take, and that a client waits for an API node's answer and for its return.
+COMMAND, ANSWER, RETURN = 180.0, 10.0, 30.0
+#: A connection for each request, so that Kubernetes chooses the pod each time.
+NO_REUSE = httpx.Limits(max_keepalive_connections=0)
 
 
-def shell(command: str, after: float = 5.0) -> Callable[[object], None]:
+def shell(command: str, after: float = 3.0) -> Callable[[object], None]:
     """For ``lab.run(..., during=shell("kubectl ..."))``: run the command so many seconds after the clients begin."""
 
     def run(_: object) -> None:
@@ -60,30 +62,36 @@ def waits(run: Run) -> pd.DataFrame:
     return pd.DataFrame.from_dict(rows, orient="index").rename_axis("region")
 
 
-def ask_api(lab: Lab, region: str, command: str, seconds: float = 30.0) -> pd.DataFrame:
-    """Append through a region's API node every tenth of a second while the command runs, and count the outcomes."""
+def ask_api(lab: Lab, region: str, command: str) -> pd.DataFrame:
+    """Append through a region's API node until the command has ended and the node answers again. Count the outcomes."""
     url = f"http://{lab.view(region).addresses[lab.topology.region(region).api]}/chain"
     headers = {"Authorization": f"Bearer {token}"} if (token := lab.backend.api_token()) else None
-    end = time.monotonic() + seconds
     outcomes: Counter[str] = Counter()
-
-    def client() -> None:
-        while time.monotonic() < end:
-            try:
-                answer = httpx.post(url, headers=headers, timeout=ANSWER, trust_env=False)
-                outcomes["acknowledged" if answer.is_success else f"refused with status {answer.status_code}"] += 1
-            except httpx.ReadTimeout:
-                outcomes[f"no answer within {ANSWER:g} s"] += 1
-            except httpx.TransportError:
-                outcomes["no connection"] += 1
-            time.sleep(0.1)
-
-    with ThreadPoolExecutor(3) as pool:
-        asking = [pool.submit(client) for _ in range(2)]
-        pool.submit(shell(command), None).result()
-        for each in asking:
-            each.result()
+    with httpx.Client(headers=headers, timeout=ANSWER, trust_env=False, limits=NO_REUSE) as client:
+        with ThreadPoolExecutor(1) as pool:
+            running = pool.submit(shell(command), None)
+            while not running.done():
+                outcomes[_append(client, url)] += 1
+            running.result()
+        deadline = time.monotonic() + RETURN
+        while time.monotonic() < deadline:
+            outcome = _append(client, url)
+            outcomes[outcome] += 1
+            if outcome == "acknowledged":
+                break
     return pd.DataFrame({"appends": outcomes}).rename_axis("outcome")
+
+
+def _append(client: httpx.Client, url: str) -> str:
+    """The outcome of one append, which is sent after a tenth of a second."""
+    time.sleep(0.1)
+    try:
+        answer = client.post(url)
+    except httpx.ReadTimeout:
+        return f"no answer within {ANSWER:g} s"
+    except httpx.TransportError:
+        return "no connection"
+    return "acknowledged" if answer.is_success else f"refused with status {answer.status_code}"
 
 
 # Checkers
