@@ -59,12 +59,15 @@ spec:
           periodSeconds: 20
           timeoutSeconds: 10
           failureThreshold: 3
-        # Ready: it is part of a quorum
+        # Ready: it is part of a quorum. The probe waits for an election, which is shorter than the time until the next probe
         readinessProbe:
           exec:
-            command: [bash, -c, "exec 3<>/dev/tcp/127.0.0.1/2181 && echo srvr >&3 && timeout 3 grep -q ^Mode: <&3"]
+            command:
+            - bash
+            - -c
+            - until { echo srvr >&3 && timeout 3 grep -q '^Mode:' <&3; } 3<>/dev/tcp/127.0.0.1/2181; do ((SECONDS < 6)) || exit 1; sleep 0.5; done
           periodSeconds: 10
-          timeoutSeconds: 5
+          timeoutSeconds: 10
         volumeMounts:
         - name: data
           mountPath: /var/lib/pghc
