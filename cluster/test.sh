@@ -19,4 +19,4 @@ end() {
 }
 trap end EXIT
 "$here/up.sh" --name "$PGHC_KIND"
-cd "$root" && .venv/bin/python -m pytest -m kind "$@"
+cd "$root" && THROWAWAY_CLUSTER=yes .venv/bin/python -m pytest -m kind "$@"

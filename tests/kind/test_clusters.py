@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import socket
 import ssl
 import struct
@@ -13,13 +14,14 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 
 import pytest
 
 from pghc.cluster.kubernetes import programs
 from pghc.cluster.kubernetes.kind import Kind
-from pghc.cluster.kubernetes.manifests import NO_LEADER_ELECTION, Images, cut, pod, write
+from pghc.cluster.kubernetes.manifests import Images, cut, kind_config, pod, write
 from pghc.cluster.topologies import load
 
 ROOT = Path(__file__).parents[2]
@@ -79,9 +81,7 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
     def make(region: str) -> dict[str, str]:
         cluster, node = name(region, kind), f"{name(region, kind)}-control-plane"
         own = World(environment | {"KUBECONFIG": str(directory / region)}, plain.images, plain.out)
-        patch = '[plugins."io.containerd.grpc.v1.cri"]\n  restrict_oom_score_adj = true\n'
-        config = {"kind": "Cluster", "apiVersion": "kind.x-k8s.io/v1alpha4", "containerdConfigPatches": [patch]}
-        config["kubeadmConfigPatches"] = [json.dumps(NO_LEADER_ELECTION)]
+        config = kind_config(TOPOLOGY, cluster, count()) | {"nodes": [{"role": "control-plane"}]}
         command = ("kind", "create", "cluster", "--name", cluster, "--image", node_image, "--config", "-")
         own.run(*command, seconds=400, text=json.dumps(config))
         own.run("kubectl", "config", "rename-context", f"kind-{cluster}", region)
@@ -105,7 +105,7 @@ def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Itera
         return pinned
 
     with ExitStack() as stack:
-        if kind.cluster.endswith("-test"):  # cluster/test.sh removes it next, and even at rest it needs half a core
+        if "THROWAWAY_CLUSTER" in os.environ:  # cluster/test.sh removes it next, and even at rest it needs half a core
             for machine in kind.access.machines():
                 plain.run("docker", "pause", machine)
                 stack.callback(plain.run, "docker", "unpause", machine)

@@ -181,9 +181,11 @@ def test_a_paused_server_goes_on_where_it_was(kind: Kind) -> None:
 def test_a_deleted_region_and_a_deleted_claim_get_their_volumes_back_with_the_data(kind: Kind) -> None:
     region, other, *_ = kind.topology.names
     before = append(kind.view(region))
+    kubectl(kind, "delete", "namespace", region, "--wait=false")
+    kubectl(kind, "delete", "pod", "-n", region, "-l", "app.kubernetes.io/component=api", "--now")  # without its hook
     kubectl(kind, "delete", "pvc", "data-primary-0", "-n", other, "--wait=false")
     kubectl(kind, "delete", "pod", "primary-0", "-n", other)
-    kubectl(kind, "delete", "namespace", region)
+    kubectl(kind, "delete", "namespace", region, "--ignore-not-found")
     lines: list[str] = []
     kind.up(lines.append)
     for volume in (f"{region}-primary-0", f"{other}-primary-0"):
