@@ -9,6 +9,8 @@ unexport PYTHONDONTWRITEBYTECODE
 PROCESSES := 5
 # Further arguments of pytest, such as a folder
 TESTS :=
+# The tests of `make test`, by their markers
+WHICH := not slow and not kind
 PYTEST = .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
 
 help: ## List the targets
@@ -25,7 +27,7 @@ watch: ## The live page in your browser; Ctrl-C stops the page and its cluster
 
 test: all ## The checks, and all tests but the slow ones, on real servers
 	@$(MAKE) --no-print-directory --jobs 2 check .venv/.warm
-	$(PYTEST) -m "not slow and not kind" $(TESTS)
+	$(PYTEST) -m "$(WHICH)" $(TESTS)
 
 # Without this, every process of the first run would compile the same modules and prepare ZooKeeper. The tests report errors
 .venv/.warm: .venv/.installed-all
