@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 import psutil
 import pytest
@@ -108,7 +109,10 @@ def test_a_run_that_continues_with_the_same_writer_shares_and_with_another_is_re
 
 
 @pytest.mark.slow
-def test_a_run_whose_process_was_killed_frees_the_chain(cluster: Embedded) -> None:
+def test_a_run_whose_process_was_killed_frees_the_chain(
+    cluster: Embedded, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TMPDIR", str(tmp_path))  # the killed run cannot delete its files
     with begun(cluster, "--writer", "causal", "--seconds", "60") as first:
         first.send_signal(signal.SIGKILL)
         first.wait()
