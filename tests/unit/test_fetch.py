@@ -181,11 +181,25 @@ def test_two_clusters_that_copy_a_tool_at_once_share_the_copy(tmp_path: Path, mo
     assert (copy / "bin/run").exists()
 
 
-def test_prepared_files_that_were_damaged_are_made_again(no_cache: Path) -> None:
-    program(no_cache / "java/bin/java", "")
-    (no_cache / "java/bin/java").write_text(
-        '#!/bin/sh\nfor word; do case $word in -XX:SharedArchiveFile=*) echo classes > "${word#*=}"; esac; done\n'
-    )
+def java_that_archives(place: Path, exit_code: int = 0) -> Path:
+    program(java := place / "java/bin/java", "")
+    archive = 'for word; do case $word in -XX:SharedArchiveFile=*) echo classes > "${word#*=}"; esac; done'
+    java.write_text(f"#!/bin/sh\n{archive}\nexit {exit_code}\n")
+    return java
+
+
+def test_no_archive_is_kept_if_the_server_or_the_archiving_fails(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert prepared.class_archive(java_that_archives(tmp_path), (), tmp_path, print) is None, "it is no server"
+    monkeypatch.setattr(prepared, "list_classes", lambda *_: True)
+    assert prepared.class_archive(java_that_archives(tmp_path, exit_code=1), (), tmp_path, print) is None
+    assert [each.name for each in tmp_path.iterdir()] == ["java"]
+
+
+def test_prepared_files_that_were_damaged_are_made_again(no_cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    java_that_archives(no_cache)
+    monkeypatch.setattr(prepared, "list_classes", lambda *_: True)
     for make in (
         lambda: fetch._snappy(no_cache),
         lambda: prepared.class_archive(no_cache / "java/bin/java", (), no_cache, lambda _: None),
@@ -207,7 +221,8 @@ def test_what_was_prepared_once_is_not_prepared_again() -> None:
 
 def test_the_archive_has_the_classes_of_a_server_that_leads_and_answers(tmp_path: Path) -> None:
     tools = fetch.find_tools(lambda _: None)
-    rehearsal.list_classes([str(tools.java), "-cp", os.pathsep.join(map(str, tools.classpath))], tmp_path / "names")
+    java = [str(tools.java), "-cp", os.pathsep.join(map(str, tools.classpath))]
+    assert rehearsal.list_classes(java, tmp_path / "names")
     names = (tmp_path / "names").read_text().split()
     assert "org/apache/zookeeper/server/quorum/Leader" in names
     assert "org/apache/zookeeper/proto/GetDataResponse" in names
@@ -242,9 +257,12 @@ def test_prepared_files_that_nobody_uses_are_deleted_when_another_is_made(tmp_pa
         prepared.keep(tmp_path / "new", each)
         os.utime(each, (0, 0))
     assert prepared.is_whole(used)
+    for name in ("tmp-of-a-killed-process", "tmp-in-use"):
+        (tmp_path / name).mkdir()
+    os.utime(tmp_path / "tmp-of-a-killed-process", (0, 0))
     (tmp_path / "new").write_text("data")
     prepared.keep(tmp_path / "new", tmp_path / "data-3.tar")
-    assert sorted(each.name for each in tmp_path.iterdir()) == ["data-2.tar", "data-3.tar"]
+    assert sorted(each.name for each in tmp_path.iterdir()) == ["data-2.tar", "data-3.tar", "tmp-in-use"]
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import shutil
 import subprocess
 import tempfile
 import time
@@ -14,7 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from pghc.cluster.local.rehearsal import OPTIONS, list_classes
+from pghc.cluster.local.rehearsal import OPTIONS, list_classes, owned
 from pghc.cluster.surroundings import environment
 
 #: Days after which a file that no cluster has used is deleted, when another of its kind is made.
@@ -33,6 +34,10 @@ def keep(new: Path, kept: Path) -> None:
         with suppress(OSError):
             if other.stat().st_atime < time.time() - UNUSED * 86_400:
                 other.unlink()
+    for left in kept.parent.glob("tmp*/"):  # by a process that was killed while it made a file
+        with suppress(OSError):
+            if left.stat().st_mtime < time.time() - 86_400:
+                shutil.rmtree(left)
 
 
 def is_whole(path: Path) -> bool:
@@ -68,13 +73,18 @@ def class_archive(
     with tempfile.TemporaryDirectory(dir=cache) as temporary:
         names, new = Path(temporary) / "names", Path(temporary) / "new.jsa"
         command = [str(java), "-XX:+UseSerialGC", "-cp", os.pathsep.join(map(str, classpath))]
-        list_classes(command, names)
-        output([*command, *_DUMP, f"-XX:SharedClassListFile={names}", f"-XX:SharedArchiveFile={new}"])
-        if not new.exists():
+        dump = [*command, *_DUMP, f"-XX:SharedClassListFile={names}", f"-XX:SharedArchiveFile={new}"]
+        if not (list_classes(command, names) and _succeeds(dump, names.parent) and new.exists()):
             return None
         new.chmod(0o644)
         keep(new, archive)
     return archive
+
+
+def _succeeds(command: list[str], directory: Path) -> bool:
+    with owned(command, directory) as process, suppress(subprocess.TimeoutExpired):
+        return process.wait(60) == 0
+    return False
 
 
 def output(command: list[str]) -> str:
