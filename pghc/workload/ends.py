@@ -2,19 +2,38 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pghc.errors import Unavailable
+from pghc.errors import PghcError, Unavailable
+from pghc.sequencer import Sequencer
 from pghc.store import Store
 from pghc.topology import View
 from pghc.verify.history import Read, Recorder
 from pghc.workload.chains import Settled, have_moved
 from pghc.workload.lease import ELECTION, Lease
+from pghc.writers.causal import AHEAD, InOrder
 
 #: How often the end of a run is recorded at most, while the chain still changes.
 ENDS = 4
+
+
+def complete_log(view: View, timeout: float) -> None:
+    """Insert the rows of entries that earlier writers left in the log. Else they would appear during the next run.
+
+    Errors are ignored, because the clients of that run meet the same trouble and report it.
+    """
+    deadline = time.monotonic() + timeout
+    with suppress(PghcError), Sequencer(view) as log, Store(view) as store:
+        cursor, tip = store.cursor(), log.tip()
+        if cursor.position >= tip or log.ordering(cursor.chain) != InOrder.ordering:
+            return
+        with InOrder(view) as writer:
+            while (settled := store.cursor().position) < tip and time.monotonic() < deadline:
+                writer.complete(settled + 1, log.read(settled + 1, min(tip, settled + AHEAD)))
 
 
 def record_inheritance(recorder: Recorder, views: Sequence[View]) -> None:

@@ -22,7 +22,7 @@ from pghc.verify.merge import merge
 from pghc.workload.chains import Settled, begin_chain, catch_up
 from pghc.workload.clients import Job, Settings
 from pghc.workload.crew import Crew as Crew
-from pghc.workload.ends import record_end
+from pghc.workload.ends import complete_log, record_end
 from pghc.workload.ends import record_inheritance as record_inheritance
 from pghc.workload.lease import ELECTION, Lease
 from pghc.workload.processes import ClientProcesses
@@ -56,7 +56,8 @@ def run(
     ``writer``: its name, or several as in `assign`. ``make`` instead returns your own writer for a region, whose
     clients are threads of this program. ``fresh``: begin an empty chain instead of continuing the present one.
     ``during``: called in a thread when the clients begin, to inject faults. It must end when its `Crew` has ended.
-    ``patience``: seconds to wait in the end for a region that is behind and makes no progress.
+    ``patience``: seconds to wait in the end for a region that is behind and makes no progress. One that does
+    not answer adds some seconds.
     ``settings``: those of the clients, see `Settings`.
     """
     plan = Settings(clients=2, seconds=5.0, reads=0.0, timeout=10.0, in_flight=0, seed=0) | settings
@@ -76,6 +77,7 @@ def run(
             begin_chain(list(views.values()), kinds[0].ordering if kinds else None)
         parts = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pghc-run-")))
         if keep_history and not fresh:
+            complete_log(first, patience)
             with Recorder(parts / "before.0.jsonl") as recorder:
                 record_inheritance(recorder, list(views.values()))
         jobs = _jobs(shares, views, parts if keep_history else None, plan, careful=during is not None)
@@ -110,7 +112,7 @@ def _check(plan: Settings, patience: float, *, own: bool) -> None:
     if not 0 <= plan["in_flight"] <= IN_FLIGHT or (own and plan["in_flight"]):
         raise BadInput(f"{plan['in_flight']} appends in flight", f"Use 1 to {IN_FLIGHT}, with a writer of the lab.")
     if not 0 < patience <= 86_400:
-        raise BadInput(f"patience={patience:g}", "Use more than 0 seconds, and at most a day.")
+        raise BadInput(f"patience={patience!r}", "Use more than 0 seconds, and at most a day.")
 
 
 def assign(writer: str, regions: Sequence[str]) -> list[tuple[str, str]]:

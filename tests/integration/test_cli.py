@@ -15,6 +15,7 @@ from contextlib import ExitStack, nullcontext
 from hashlib import md5
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 from uuid import uuid4
 
 import pytest
@@ -27,6 +28,7 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
 from pghc.lab.lessons import judge
+from pghc.sequencer import Entry, Sequencer
 from pghc.store import Reader, Store
 from pghc.verify.history import Recorder
 from pghc.workload import chains, runs
@@ -302,6 +304,17 @@ def test_a_run_that_continues_keeps_the_chain(pghc: Pghc) -> None:
     assert rows(pghc("tail", "-n", "1000", "--json"))[:1] == first
 
 
+@pytest.mark.parametrize("everywhere", [False, True], ids=["of causal", "of broadcast"])
+def test_a_run_that_continues_is_valid_although_an_earlier_writer_left_an_entry_in_the_log(
+    pghc: Pghc, cluster: Embedded, everywhere: bool
+) -> None:
+    pghc("append")
+    view = cluster.view("ap-south")
+    with Sequencer(view) as log:
+        log.take(Entry(view.primary(), (new_request_id(),), everywhere=everywhere), 60)
+    assert "Valid" in pghc("run", "--clients", "1", "--seconds", "1", "--continue")
+
+
 def test_what_would_use_a_chain_that_is_in_use_is_refused_at_once_and_told_by_whom(
     pghc: Pghc, cluster: Embedded
 ) -> None:
@@ -358,14 +371,6 @@ def test_wrong_usage_is_2(nowhere: Pghc, arguments: tuple[str, ...]) -> None:
     assert "defect" not in done.stderr
 
 
-def test_the_bench_is_found_from_wherever_it_is_asked_for(tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "pghc", "bench", "--help"], cwd=tmp_path, capture_output=True, text=True, check=False,
-    )  # fmt: skip
-    assert done.returncode == 0, done.stderr
-    assert "--quick" in done.stdout
-
-
 @pytest.mark.parametrize("arguments", [("append",), ("tail",), ("verify",), ("run", "--seconds", "1")])
 def test_without_a_cluster_each_command_says_how_to_start_one(nowhere: Pghc, arguments: tuple[str, ...]) -> None:
     assert "pghc up" in nowhere.fails(*arguments)
@@ -393,6 +398,38 @@ def test_a_bad_topology_is_refused_and_nothing_is_made(nowhere: Pghc, tmp_path: 
     assert fault in nowhere.fails("up", "--topology", str(tmp_path / "topology.toml"))
     assert "absent.toml" in nowhere.fails("up", "--topology", str(tmp_path / "absent.toml"))
     assert not (tmp_path / "none").exists()
+
+
+@pytest.fixture
+def small(tmp_path: Path) -> str:
+    """The path of a topology file with two near regions."""
+    text = topology(2).replace("longitude = 0\n", "longitude = 0\nreplicas = 1\n") + "[delays_ms]\n'r0 r1' = 10"
+    (tmp_path / "small.toml").write_text(text)
+    return str(tmp_path / "small.toml")
+
+
+def test_after_lose_promote_and_rebuild_the_cluster_is_whole_and_has_its_entry(nowhere: Pghc, small: str) -> None:
+    try:
+        nowhere("up", "--topology", small)
+        entry = nowhere("append", "--region", "r0", "--json", "--timeout", "60")
+        nowhere("fault", "lose", "r0-primary")
+        assert "r0-replica-1 is the primary" in nowhere("promote", "r0")
+        assert "r0-primary is rebuilt" in nowhere("rebuild", "r0-primary")
+        assert eventually(lambda: nowhere.run("status").returncode == 0)
+        assert rows(nowhere("append", "--region", "r0", "--json", "--timeout", "60"))[0].zk_id == 2
+        assert eventually(lambda: rows(nowhere("tail", "--region", "r0", "--json"))[:1] == rows(entry))
+    finally:
+        nowhere.run("down", "--purge")
+
+
+def test_the_bench_compares_writers_and_alternatives_from_any_directory(tmp_path: Path, small: str) -> None:
+    options = ["--quick", "--seconds", "0.5", "--topology", small, "--json", "bench.json"]
+    command = [sys.executable, "-m", "pghc", "bench", *options]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    lines = json.loads((tmp_path / "bench.json").read_text())["lines"]
+    assert {line["name"] for line in lines} >= {"causal", "broadcast", "one primary", "ZooKeeper"}
+    assert {line["verdict"] for line in lines} - {"not measured"} == {"valid"}, done.stdout  # some may be too slow
 
 
 def test_a_history_that_is_none_is_refused_by_line(nowhere: Pghc, tmp_path: Path) -> None:
@@ -434,8 +471,9 @@ def test_a_run_whose_region_is_away_in_the_end_could_not_tell_and_says_why(
                 pass
         crew.end()
 
-    with away:
+    with away, patch.object(runs, "catch_up", wraps=chains.catch_up) as catch_up:
         run = runs.run(cluster, "causal", seconds=60, timeout=2, patience=3, during=go_away, history_path=history)
+        assert catch_up.call_args.kwargs["limit"] == 3
         assert run.verdict.valid is None, str(run.verdict)
         assert "ap-south" in run.verdict.reason
         assert "ap-south" in run.behind
