@@ -821,3 +821,33 @@ def test_a_wait_for_the_entries_before_ends_with_the_time_that_it_was_given() ->
     writer.log = Mock(**{"read.side_effect": Unavailable("no quorum")})
     with pytest.raises(Indefinite, match="position 9 is taken"):
         writer._wait_for_predecessors(9, [], time.monotonic() + 0.3)
+
+
+@pytest.mark.parametrize("name", ["causal", "broadcast"])
+def test_rows_that_the_database_did_not_take_are_no_answer(name: str) -> None:
+    world, request = World(), str(uuid4())
+    apply, refusals = world.apply, [False]
+    world.apply = lambda *given: refusals.pop() if refusals else apply(*given)
+    with opened(name, world) as writer:
+        row = writer.append(request, 60)
+    assert world.rows == {request: row}
+
+
+def test_what_broadcast_sent_to_a_chain_that_ends_is_indefinite() -> None:
+    world = World()
+    with opened("broadcast", world) as writer:
+        writer.append(str(uuid4()), 60)
+        with patch.object(world, "read", side_effect=Unavailable("read")):
+            call = writer.submit(str(uuid4()))
+            until("it is in the log", lambda: len(world.log) == 2)
+            world.at = Cursor(BEGUN + 3, 0, "", BEGUN + 3)
+            error = call.exception(10)
+    assert isinstance(error, Indefinite)
+    assert "has ended" in str(error)
+
+
+def test_a_region_that_did_not_answer_is_asked_nothing_more(monkeypatch: pytest.MonkeyPatch) -> None:
+    reader = Mock(**{f"{name}.side_effect": Unavailable("no answer") for name in ("cursor", "rows")})
+    monkeypatch.setattr(chains, "Primary", lambda _: reader)
+    assert chains.catch_up([VIEW], limit=0.01).behind
+    reader.rows.assert_not_called()

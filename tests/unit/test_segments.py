@@ -14,6 +14,7 @@ from kazoo.exceptions import ConnectionLoss
 
 from pghc import topology
 from pghc.errors import ClusterError, PghcError, Unavailable
+from pghc.log import Log
 from pghc.plumbing import housekeeping
 from pghc.sequencer import LOOK, Entry, Segment, Sequencer
 from pghc.store import Cursor, Ends, Store
@@ -226,3 +227,13 @@ def test_how_a_chain_is_ordered_is_asked_again_when_the_connection_breaks_meanwh
     answer.get.side_effect = ConnectionLoss()
     with pytest.raises(Unavailable, match="learn how the chain is ordered"):
         sequencer.ordering(7, "naive", 0.05)
+
+
+def test_the_tip_is_read_after_the_server_has_caught_up_with_the_leader() -> None:
+    stat, client = SimpleNamespace(cversion=1, numChildren=1), Mock()
+    client.sync_async.return_value.get = lambda timeout: vars(stat).update(cversion=2, numChildren=2)
+    client.exists_async.return_value.get = lambda timeout: stat
+    log = Log(client, "us-east", 5.0, 100)
+    log._segments = [Segment(1, 0)]
+    with patch.object(log, "_load"):
+        assert log.tip() == 2
