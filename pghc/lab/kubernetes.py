@@ -79,6 +79,8 @@ def ask_api(lab: Lab, region: str, command: str) -> pd.DataFrame:
             outcomes[outcome] += 1
             if outcome == "acknowledged":
                 break
+        else:
+            sys.stdout.write(f"The API node of {region} has not acknowledged an append for {RETURN:g} s.\n")
     return pd.DataFrame({"appends": outcomes}).rename_axis("outcome")
 
 
