@@ -29,12 +29,12 @@ def probe(node: Node, view: View, seconds: float) -> tuple[bool, str]:
     try:
         match node.role:
             case "zookeeper":
-                mode = _within(seconds, ask_zookeeper(address, "srvr")).partition("Mode: ")[2]
+                mode = within(seconds, ask_zookeeper(address, "srvr")).partition("Mode: ")[2]
                 return (True, mode.split()[0]) if mode else (False, "no quorum")
             case "api":
-                ready = _within(seconds, ask_api(address))
+                ready = within(seconds, ask_api(address))
                 return True, ", ".join(f"{what}: {'yes' if each else 'no'}" for what, each in ready.items())
-        _within(seconds, knock(address))
+        within(seconds, knock(address))
         return True, _ask_postgres(node, view, seconds)
     except TimeoutError:
         return False, f"no answer within {seconds:.1f} s"
@@ -42,7 +42,7 @@ def probe(node: Node, view: View, seconds: float) -> tuple[bool, str]:
         return False, str(error).partition("\n")[0] or type(error).__name__
 
 
-def _within(seconds: float, question: Coroutine[Any, Any, Answer]) -> Answer:
+def within(seconds: float, question: Coroutine[Any, Any, Answer]) -> Answer:
     """Run it on another thread, because a notebook's thread already has an event loop. Raises `TimeoutError`."""
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(asyncio.run, asyncio.wait_for(question, seconds)).result()

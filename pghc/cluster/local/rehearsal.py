@@ -13,8 +13,10 @@ from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.security import make_digest_acl
 
+from pghc.cluster.probes import ask_zookeeper, within
 from pghc.cluster.settings import JVM, JVM_ENVIRONMENT, JVM_NO_TLS, ZOOKEEPER, ZOOKEEPER_MAIN
 from pghc.cluster.surroundings import environment
+from pghc.topology import Address
 from pghc.zookeeper import Client
 
 OPTIONS = (*JVM, *JVM_NO_TLS)
@@ -53,7 +55,7 @@ def list_classes(java: list[str], names: Path) -> bool:
     command = [*java, *OPTIONS, f"-XX:DumpLoadedClassList={names}", ZOOKEEPER_MAIN, "zoo.cfg"]
     with owned(command, names.parent) as server:
         deadline = time.monotonic() + START
-        while b"Mode: " not in _ask(port, b"srvr"):
+        while "Mode: " not in _ask(port, "srvr"):
             if server.poll() is not None or time.monotonic() > deadline:
                 return False
             time.sleep(0.05)
@@ -70,13 +72,11 @@ def _free_ports() -> tuple[int, int]:
         return one.getsockname()[1], other.getsockname()[1]
 
 
-def _ask(port: int, word: bytes) -> bytes:
+def _ask(port: int, word: str) -> str:
     """The answer to a four-letter word; empty if there is none."""
-    with suppress(OSError), socket.create_connection(("127.0.0.1", port), ANSWER) as connection:
-        connection.sendall(word)
-        with connection.makefile("rb") as answer:
-            return answer.read()
-    return b""
+    with suppress(OSError):
+        return within(ANSWER, ask_zookeeper(Address("127.0.0.1", port), word))
+    return ""
 
 
 def _use(port: int) -> None:
@@ -91,6 +91,6 @@ def _use(port: int) -> None:
         both.set_data("/a", b"")
         both.commit_async()
         client.get_async("/a").get(timeout=ANSWER)
-        _ask(port, b"mntr")
+        _ask(port, "mntr")
     finally:
         client.end()
