@@ -446,7 +446,7 @@ def test_a_history_that_cannot_be_written_is_refused_before_the_run(pghc: Pghc, 
     assert time.monotonic() - begin < 15
 
 
-def test_a_run_refuses_a_patience_that_is_no_time(running_cluster: Embedded) -> None:
+def test_a_run_refuses_a_patience_outside_its_limits(running_cluster: Embedded) -> None:
     for patience in (0, -1, float("nan"), float("inf")):
         with pytest.raises(BadInput, match="patience"):
             runs.run(running_cluster, patience=patience)

@@ -191,7 +191,8 @@ def java_that_archives(place: Path, exit_code: int = 0) -> Path:
 def test_no_archive_is_kept_if_the_server_or_the_archiving_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert prepared.class_archive(java_that_archives(tmp_path), (), tmp_path, print) is None, "it is no server"
+    java = java_that_archives(tmp_path)  # it exits at once, so the rehearsal fails
+    assert prepared.class_archive(java, (), tmp_path, print) is None
     monkeypatch.setattr(prepared, "list_classes", lambda *_: True)
     assert prepared.class_archive(java_that_archives(tmp_path, exit_code=1), (), tmp_path, print) is None
     assert [each.name for each in tmp_path.iterdir()] == ["java"]
