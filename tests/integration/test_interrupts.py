@@ -43,7 +43,7 @@ COMMANDS = {
 #: Commands after which a server may lack its data or have another role. `up` repairs that.
 REPLACING = {"fault lose us-east-replica-1": 4, "rebuild us-east-replica-1": 8, "promote us-east": 8}
 #: Commands that start a cluster of their own. Afterwards it does not exist, or is stopped.
-OWN = {"up": 12, "lab --no-browser --port 0": 20}
+OWN = {"up": 12, "lab lessons --no-browser --port 0": 20}
 #: Interrupted in the quick tests, too.
 SHORT = ("run --seconds 300 --nemesis --seed 5",)
 
@@ -68,7 +68,7 @@ class Sandbox:
         words = [sys.executable, "-m", "pghc", *command.split()]
         pipe = subprocess.PIPE
         process = subprocess.Popen(
-            words, env=self.environment, stdout=pipe, stderr=pipe, text=True, process_group=0, cwd=ROOT
+            words, env=self.environment, stdout=pipe, stderr=pipe, text=True, process_group=0, cwd=self.place
         )
         try:
             with suppress(subprocess.TimeoutExpired):
@@ -108,7 +108,6 @@ class Sandbox:
                     yield " ".join(words)
 
 
-ROOT = Path(__file__).parents[2]
 UID = str(os.getuid())
 
 
