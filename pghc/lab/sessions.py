@@ -29,6 +29,7 @@ from pghc.verify.checker import check
 from pghc.verify.history import Read, Recorder
 from pghc.verify.promises import ANSWERS, Kept, Operation, decide, operations_of
 from pghc.verify.verdict import Verdict
+from pghc.workload.ends import complete_log
 from pghc.workload.lease import Lease
 from pghc.workload.runs import new_history, record_inheritance
 from pghc.writers import Base, new_request_id, open_writer, writer_class
@@ -263,6 +264,7 @@ class Clients:
         lease = Lease(views[0], f"conversations by {writer}", writer_class(writer).ordering, fresh=False)
         with ExitStack() as stack:
             stack.enter_context(lease)
+            complete_log(views[0], PATIENCE)
             self._clients = stack.enter_context(_opened(self._people, writer))
             self._resources = stack.pop_all()
 
