@@ -108,7 +108,7 @@ class Explanations:
         possible = count(len(rows) - 1, "append")
         return Anomaly("excess", rows[-1].zk_id, "", f"at most {possible} without an answer",
                        f"{count(unaccounted, 'entry')} without an answer",
-                       f"{count(len(rows), 'entry')} up to {named(rows[-1])} belong to no acknowledged append, but "
+                       f"{count(len(rows), 'entry')} up to {named(rows[-1])} came from no acknowledged append, but "
                        f"only {possible} can have happened: an append made two entries, or one that failed for "
                        "certain is in the chain", rows[-10:])  # fmt: skip
 
