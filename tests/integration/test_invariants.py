@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import struct
 import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from uuid import uuid4
 
+import psycopg
 import pytest
 from appending import check_nothing_lost
 from clusters import leader
@@ -23,7 +25,7 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.errors import Behind, ClusterError, Conflict, Indefinite, Unavailable
 from pghc.faults.injection import Faults
 from pghc.sequencer import Entry, Segment, Sequencer, position_of
-from pghc.store import Applier, Cursor, Reader, Store, depose
+from pghc.store import Applier, Cursor, Reader, Store, complete, depose
 from pghc.terms import succeed
 from pghc.topology import View
 from pghc.verify.checker import verify_chain
@@ -419,6 +421,32 @@ def test_8_the_log_keeps_what_no_replica_of_a_region_has(
         assert log.reports()[region.name] <= kept
         assert len(log.read(kept + 1, kept + len(rows))) == len(rows), "all are still there"
     until(lambda: is_truncated(log, kept + 1))
+
+
+def test_8_a_copy_that_is_still_being_made_counts_as_no_replica(cluster: Backend, stack: ExitStack) -> None:
+    """The test plays who streams the write-ahead log: first under the name of a copy, then under that of a replica."""
+    region = cluster.topology.regions[0]
+    view = cluster.view(region.name)
+    primary = stack.enter_context(Reader(view, view.primary(), admin=True))
+    for replica in {*region.databases} - {primary.node}:
+        stack.enter_context(Faults(cluster).kill(replica))
+    until(lambda: primary.ends().replicated is None)
+    [(place, flushed)] = primary.rows("select l::text, (l - '0/0')::bigint from pg_current_wal_flush_lsn() l")
+
+    def counted(name: str) -> int | None:
+        at = complete(view.conninfo(primary.node, admin=True)) | {"replication": "database", "application_name": name}
+        with closing(psycopg.connect(**at)) as connection:
+            stream = connection.pgconn
+            stream.exec_(f"CREATE_REPLICATION_SLOT {name} TEMPORARY PHYSICAL".encode())
+            stream.exec_(f"START_REPLICATION SLOT {name} PHYSICAL {place}".encode())
+            stream.put_copy_data(struct.pack("!cqqqq?", b"r", flushed, flushed, 0, 0, False))  # this much is on disk
+            stream.flush()
+            heard = "select 1 from pg_stat_replication where application_name = %s and flush_lsn is not null"
+            until(lambda: bool(primary.rows(heard, name)))
+            return primary.ends().replicated
+
+    assert counted("pg_basebackup") is None
+    assert counted("a_replica") == flushed
 
 
 def test_8_an_append_survives_the_loss_of_its_primary_with_the_disk(cluster: Embedded, views: dict[str, View]) -> None:

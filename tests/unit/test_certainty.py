@@ -496,6 +496,22 @@ def test_what_was_lost_is_sent_again_under_the_same_request_id_and_happens_once(
     assert set(world.rows) == set(requests)
 
 
+def test_an_append_whose_reply_was_lost_is_indefinite_though_its_second_attempt_is_refused() -> None:
+    lost = ("take_async", Fault(ConnectionLoss(), True, 1))
+    world, request = World([lost, ("apply", Fault(Unavailable("apply"), False, 9999))]), str(uuid4())
+
+    def refuse_the_second(_timeout: float) -> None:
+        if world.holds(request):
+            raise ClusterError("the log does not continue here")
+
+    with opened("broadcast", world) as writer:
+        writer.allowed = refuse_the_second
+        answer = outcome(writer, request, 60)
+    assert [entry.requests for entry in world.log] == [(request,)]
+    assert isinstance(answer, Indefinite), f"{answer!r}, and it is in the log"
+    assert "does not continue" in str(answer), "the refusal ended it, not its time-out"
+
+
 def test_a_number_that_another_took_in_the_meantime_is_no_end_for_naive() -> None:
     world = World()
     with opened("naive", world) as writer:
