@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import cycle
@@ -20,7 +20,7 @@ from typing import Self
 
 import pandas as pd
 
-from pghc.errors import BadInput, Behind, PghcError
+from pghc.errors import BadInput, Behind, PghcError, Unavailable
 from pghc.lab.losses import wait_for_replicas
 from pghc.store import Cursor, Reader, Store
 from pghc.topology import View
@@ -33,6 +33,7 @@ from pghc.workload.ends import complete_log
 from pghc.workload.lease import Lease
 from pghc.workload.runs import new_history, record_inheritance
 from pghc.writers import Base, new_request_id, open_writer, writer_class
+from pghc.writers.causal import InOrder
 from pghc.writers.sharing import Sharing
 
 #: Seconds that a read may wait, and seconds to wait for rows that a cut link may block.
@@ -259,12 +260,11 @@ class Clients:
     """
 
     def __init__(self, people: Mapping[str, View], writer: str) -> None:
-        self._people = dict(people)
+        self._people, self._ordering = dict(people), writer_class(writer).ordering
         views = list(people.values())
-        lease = Lease(views[0], f"conversations by {writer}", writer_class(writer).ordering, fresh=False)
+        lease = Lease(views[0], f"conversations by {writer}", self._ordering, fresh=False)
         with ExitStack() as stack:
             stack.enter_context(lease)
-            complete_log(views[0], PATIENCE)
             self._clients = stack.enter_context(_opened(self._people, writer))
             self._resources = stack.pop_all()
 
@@ -273,8 +273,11 @@ class Clients:
     ) -> Recorded:
         """Run ``script``, which gets each person's session by name, and record the calls.
 
-        ``under``: a fault that lasts meanwhile. Raises what the calls raise, and `Behind`.
+        ``under``: a fault that lasts meanwhile. Raises what the calls raise, `Behind` and `ClusterError`.
         """
+        if self._ordering == InOrder.ordering:
+            with suppress(Unavailable):  # people in other regions may still be able to talk
+                complete_log(next(iter(self._people.values())))
         path, clients = new_history(), self._clients.values()
         start = max((client.store.cursor() for client in clients), key=lambda cursor: cursor.place)
         for client in clients:

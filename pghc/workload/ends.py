@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pghc.errors import PghcError, Unavailable
+from pghc.errors import ClusterError, PghcError, Unavailable
 from pghc.sequencer import Sequencer
 from pghc.store import Store
 from pghc.topology import View
@@ -19,21 +19,32 @@ from pghc.writers.causal import AHEAD, InOrder
 
 #: How often the end of a run is recorded at most, while the chain still changes.
 ENDS = 4
+#: Seconds without progress after which `complete_log` gives up.
+STALL = 20.0
 
 
-def complete_log(view: View, timeout: float) -> None:
+def complete_log(view: View) -> None:
     """Insert the rows of entries that earlier writers left in the log. Else they would appear during the next run.
 
-    Errors are ignored, because the clients of that run meet the same trouble and report it.
+    Raises `Unavailable`, and `ClusterError` if the region makes no progress for `STALL` seconds.
     """
-    deadline = time.monotonic() + timeout
-    with suppress(PghcError), Sequencer(view) as log, Store(view) as store:
+    with Sequencer(view) as log, Store(view) as store:
         cursor, tip = store.cursor(), log.tip()
         if cursor.position >= tip or log.ordering(cursor.chain) != InOrder.ordering:
             return
         with InOrder(view) as writer:
-            while (settled := store.cursor().position) < tip and time.monotonic() < deadline:
-                writer.complete(settled + 1, log.read(settled + 1, min(tip, settled + AHEAD)))
+            settled, deadline = cursor.position, time.monotonic() + STALL
+            while settled < tip:
+                with suppress(PghcError):  # a server is away for a moment, or another writer was faster
+                    writer.complete(settled + 1, log.read(settled + 1, min(tip, settled + AHEAD)))
+                if (now := store.wait_for(settled + 1, 0.2).position) > settled:
+                    settled, deadline = now, time.monotonic() + STALL
+                elif time.monotonic() > deadline:
+                    raise ClusterError(
+                        f"{store.node} is stuck before log position {settled + 1}; nothing new was appended",
+                        "`pghc up` repairs servers and a chain that is half begun. `pghc run` begins a new chain.",
+                        node=store.node,
+                    )
 
 
 def record_inheritance(recorder: Recorder, views: Sequence[View]) -> None:

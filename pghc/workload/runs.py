@@ -77,7 +77,7 @@ def run(
             begin_chain(list(views.values()), kinds[0].ordering if kinds else None)
         parts = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pghc-run-")))
         if keep_history and not fresh:
-            complete_log(first, patience)
+            complete_log(first)
             with Recorder(parts / "before.0.jsonl") as recorder:
                 record_inheritance(recorder, list(views.values()))
         jobs = _jobs(shares, views, parts if keep_history else None, plan, careful=during is not None)

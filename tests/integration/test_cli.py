@@ -315,6 +315,19 @@ def test_a_run_that_continues_is_valid_although_an_earlier_writer_left_an_entry_
     assert "Valid" in pghc("run", "--clients", "1", "--seconds", "1", "--continue")
 
 
+@pytest.mark.slow
+def test_a_run_does_not_continue_a_chain_that_is_half_begun_until_up_has_repaired_it(
+    pghc: Pghc, cluster: Embedded
+) -> None:
+    pghc("append")
+    with Sequencer(cluster.view("eu-west")) as log:
+        log.begin_chain(after=0)
+    with patch("pghc.workload.ends.STALL", 1):
+        assert "pghc up" in pghc.fails("run", "--seconds", "1", "--continue")
+    pghc("up")
+    assert "Valid" in pghc("run", "--clients", "1", "--seconds", "1", "--continue")
+
+
 def test_what_would_use_a_chain_that_is_in_use_is_refused_at_once_and_told_by_whom(
     pghc: Pghc, cluster: Embedded
 ) -> None:
@@ -527,8 +540,10 @@ def test_an_exercise_leaves_no_directory_behind_but_the_one_of_the_histories(
 
 
 @pytest.mark.timeout(600)  # the first start of JupyterLab compiles it
-def test_a_lab_on_a_cluster_that_ran_already_says_that_it_still_runs(pghc: Pghc, cluster: Embedded) -> None:
-    with pghc.start("lab", "--no-browser", "--port", "0") as lab:
+def test_a_lab_on_a_cluster_that_ran_already_says_that_it_still_runs(
+    pghc: Pghc, cluster: Embedded, tmp_path: Path
+) -> None:
+    with pghc.start("lab", str(tmp_path / "lessons"), "--no-browser", "--port", "0") as lab:
         assert lab.stdout
         line = lab.stdout.readline()
         while "The cluster runs." not in line:

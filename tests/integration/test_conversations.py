@@ -11,13 +11,12 @@ def test_a_conversation_is_valid_although_an_earlier_writer_left_an_entry_in_the
     view = begun(cluster)["ap-south"]
     with open_writer("causal", view) as writer:
         writer.append(new_request_id(), 60)
-    with Sequencer(view) as log:
-        log.take(Entry(view.primary(), (new_request_id(),)), 60)
 
     def talk(ann):
         ann.append()
         ann.read()
 
-    with Clients({"ann": cluster.view("us-east")}, "causal") as clients:
+    with Clients({"ann": cluster.view("us-east")}, "causal") as clients, Sequencer(view) as log:
+        log.take(Entry(view.primary(), (new_request_id(),)), 60)
         verdict = clients.record(talk, not_older).verdict
     assert verdict.valid, verdict
