@@ -11,7 +11,8 @@ PROCESSES := 5
 TESTS :=
 # The tests of `make test`, by their markers
 WHICH := not slow and not kind
-PYTEST = .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
+# The processes cannot share the cluster in PGHC_DIR
+PYTEST = env -u PGHC_DIR .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
