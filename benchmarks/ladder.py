@@ -404,9 +404,10 @@ def comparison(lines: Sequence[Line]) -> Table:
         cells = [f"{rates[name]:,.{0 if rates[name] >= 100 else 1}f}" if name in rates else "-"
                  for name in (*WRITERS, *ALTERNATIVES)]  # fmt: skip
         first, *others = sorted(rates, key=rates.__getitem__, reverse=True)
-        fastest = (
-            f"{first}, {rates[first] / rates[others[0]]:.1f} x {others[0]}" if others and rates[others[0]] else first
-        )
+        fastest = first
+        if others and rates[others[0]]:
+            factor = round(rates[first] / rates[others[0]], 1)
+            fastest += f", {factor} x {others[0]}" if factor > 1 else f" and {others[0]}, a tie"
         table.add_row(where, str(clients), *cells, fastest)
     return table
 

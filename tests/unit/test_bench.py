@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from io import StringIO
 from itertools import permutations
 from pathlib import Path
@@ -75,3 +76,8 @@ def test_the_large_topology_is_the_largest_that_the_lab_allows_and_goes_on_where
     assert len(large.regions) == MAX_REGIONS
     assert large.names[: len(own.names)] == own.names
     assert all(large.delay_ms(a, b) == own.delay_ms(a, b) for a, b in permutations(own.names, 2))
+
+
+def test_the_comparison_names_no_winner_where_two_are_level() -> None:
+    level = [replace(line, rate=300.0) if line.name in ("causal", "broadcast") else line for line in LINES]
+    assert next(iter(comparison(level).columns[-1].cells)) == "causal and broadcast, a tie"
