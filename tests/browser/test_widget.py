@@ -72,7 +72,10 @@ def jupyterlab(cluster: Embedded, tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         yield f"{told[0]}lab/tree/watch.ipynb?token=for-a-test&reset"
     finally:
         server.terminate()
-        server.wait(60)
+        with suppress(subprocess.TimeoutExpired):  # JupyterLab sometimes hangs after it has stopped its kernels
+            server.wait(20)
+        server.kill()
+        server.wait(10)
 
 
 @pytest.mark.slow

@@ -6,6 +6,7 @@
 import json
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from uuid import uuid4
@@ -26,6 +27,8 @@ with closing(show.watch(backend)) as shown:
         time.sleep(0.1)
     shown.save(directory / "recording.jsonl.gz")
 done = run(backend, "broadcast", clients=20, seconds=2, history_path=directory / "history.jsonl.gz")
+with open_writer("broadcast", backend.view("us-east")) as writer, ThreadPoolExecutor(50) as pool:
+    list(pool.map(lambda _: writer.append(str(uuid4()), 60), range(200)))  # however few the run has made
 replacing(backend).promote("eu-west")
 request = str(uuid4())
 with open_writer("causal", backend.view("ap-south")) as writer:
