@@ -10,7 +10,7 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -35,18 +35,18 @@ class World:
     images: Images
     out: Path
 
-    def run(self, *command: str, seconds: float = 120, code: int = 0, text: str | None = None) -> str:
+    def run(self, *command: str, seconds: float = 120, codes: Sequence[int] = (0,), text: str | None = None) -> str:
         done = subprocess.run(
             command, cwd=ROOT, env=self.environment, input=text, capture_output=True, text=True, timeout=seconds
         )
-        assert done.returncode == code, (command, done.stdout, done.stderr)
+        assert done.returncode in codes, (command, done.stdout, done.stderr)
         return done.stdout
 
     def kubectl(self, region: str, *command: str) -> str:
         return self.run("kubectl", "--context", region, "-n", region, *command)
 
-    def pghc(self, *command: str, seconds: float = 120) -> str:
-        return self.run(sys.executable, "-m", "pghc", *command, "--backend", "kubernetes", seconds=seconds)
+    def pghc(self, *command: str, seconds: float = 120, codes: Sequence[int] = (0,)) -> str:
+        return self.run(sys.executable, "-m", "pghc", *command, "--backend", "kubernetes", seconds=seconds, codes=codes)
 
     def roll(self, gateways: Mapping[str, str]) -> str:
         write(TOPOLOGY, "clusters", self.images, ROOT / "cluster/manifests", self.out, gateways=gateways)
@@ -142,7 +142,7 @@ def test_regions_in_clusters_of_their_own_keep_one_chain_and_admit_nobody_withou
         world.kubectl(region, "wait", "jobs", "--all", "--for", "condition=complete", "--timeout", "110s")
 
     deadline = time.monotonic() + 60
-    while not (status := json.loads(world.pghc("status", "--json")))["healthy"]:
+    while not (status := json.loads(world.pghc("status", "--json", codes=(0, 1))))["healthy"]:
         assert time.monotonic() < deadline, status
     run = json.loads(world.pghc("run", "--writer", "causal", "--seconds", "5", "--json"))
     assert run["verdict"]["valid"] is True
