@@ -22,6 +22,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
+from itertools import permutations, product
 from pathlib import Path
 from typing import IO, Any
 
@@ -147,19 +148,18 @@ class Supervisor:
     async def _start_zookeeper(self) -> None:
         """Start ZooKeeper so that the central region's server leads.
 
-        Just enough others for a quorum reach it at first, so they cannot elect a leader without it. The rest are cut
-        off until there is one. If a server has lost its data, it cannot vote, and all are needed.
+        Until it is part of a quorum, the others are split into two halves that are cut off from each other. Neither
+        can elect a leader without it. If a server has lost its data, it cannot vote, and no link is cut.
         """
         wan, deployment = self._running_wan(), self._deployment
         first, *others = self._of_role("zookeeper")
         whole = all(map(deployment.remembers, (first, *others)))
-        enough = (len(others) + 1) // 2 if whole else len(others)
-        later = {node.region for node in others[enough:]}
-        cut = [pair for pair in self._cluster.topology.pairs if later & {*pair}]
+        halves = product(others[::2], others[1::2]) if whole else ()
+        cut = [pair for one, other in halves for pair in permutations((one.region, other.region))]
         for pair in cut:
             wan.set_link(*pair, state="cut")
         self._launch("zookeeper")
-        await self._wait_for_nodes([first, *others[:enough]])
+        await self._wait_for_nodes([first])
         for pair in cut:
             wan.set_link(*pair, state="open")
         await self._wait_for("zookeeper")
