@@ -85,7 +85,7 @@ def remember(backend: Embedded, minutes: int) -> None:
 
 def written_by(process: psutil.Process) -> float:
     """Megabytes of the processes of a run's clients."""
-    ours = [each for each in process.children() if "pghc.workload.child" in each.cmdline()]
+    ours = [each for each in process.children(recursive=True) if "pghc.workload.child" in each.cmdline()]
     return sum(each.memory_full_info().pss for each in ours) / 2**20
 
 

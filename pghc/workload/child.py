@@ -22,6 +22,7 @@ from pghc.errors import PghcError, Unavailable, raised
 from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.workload.clients import COUNTS, Job, RegionClients
+from pghc.workload.forks import split
 from pghc.writers import Base, Writer, open_writer
 from pghc.zookeeper import Client
 
@@ -35,6 +36,7 @@ def _say(**message: object) -> None:
 
 
 def main() -> None:
+    split()
     job: Job = pickle.load(sys.stdin.buffer)  # noqa: S301  # from our own parent
     gc.set_threshold(100_000)  # with tens of thousands of appends in flight, each garbage collection is slow
     words: set[str] = set()

@@ -1,27 +1,25 @@
 """The clients of a run in child processes, one for each region and writer.
 
-They end with their parent. They have process groups of their own, so that Ctrl-C reaches only the parent.
+They end with their parent. They are in another process group, so that Ctrl-C reaches only the parent.
 """
 
 from __future__ import annotations
 
 import json
 import pickle
-import subprocess
-import sys
 import threading
 import time
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Self
+from typing import Any
 
-from pghc.cluster.surroundings import python_environment
 from pghc.errors import ClusterError
 from pghc.verify import history
 from pghc.workload.clients import COUNTS, Job
 from pghc.workload.crew import Crew
+from pghc.workload.forks import Pipes, started
 from pghc.writers import writer_class
 
 #: Seconds for a process to open its writer. On a busy machine, starting Python alone takes several.
@@ -35,13 +33,17 @@ class ClientProcesses(Crew):
         super().__init__()
         self._lives: list[list[_Process]] = []  # for each job its process and the replacements
         try:
-            for job in jobs:
-                self._lives.append([self._stack.enter_context(_Process(job))])
-            for lives in self._lives:
-                lives[-1].expect("ready", READY)
+            self._lives += [[process] for process in self._start(jobs)]
         except BaseException:
             self._stack.close()
             raise
+
+    def _start(self, jobs: Sequence[Job]) -> list[_Process]:
+        """A process for each job, once all have opened their writers."""
+        processes = list(map(_Process, jobs, self._stack.enter_context(started("pghc.workload.child", len(jobs)))))
+        for process in processes:
+            process.expect("ready", READY)
+        return processes
 
     def go(self) -> None:
         super().go()
@@ -86,10 +88,7 @@ class ClientProcesses(Crew):
             process = lives[-1]
             if process.doomed and process.gone and "finished" not in process.heard:
                 left = max(process.job.seconds - self.elapsed, 0.5)
-                replacement = self._stack.enter_context(
-                    _Process(replace(process.job, life=process.job.life + 1, seconds=left))
-                )
-                replacement.expect("ready", READY)
+                [replacement] = self._start([replace(process.job, life=process.job.life + 1, seconds=left)])
                 replacement.go()
                 lives.append(replacement)
                 if self._ended.is_set():  # the killed process got the command
@@ -119,7 +118,7 @@ class ClientProcesses(Crew):
 class _Process:
     """One child process, as its parent sees it."""
 
-    def __init__(self, job: Job) -> None:
+    def __init__(self, job: Job, pipes: Pipes) -> None:
         self.job = job
         self.counts: Counter[str] = Counter()
         self.result: dict[str, Any] = {}
@@ -128,31 +127,9 @@ class _Process:
         self.began = 0.0
         self._error = ""
         self._news = threading.Condition()
-        command, pipe = [sys.executable, "-m", "pghc.workload.child"], subprocess.PIPE
-        self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, process_group=0, env=python_environment())
-        self._listener = threading.Thread(target=self._listen, daemon=True)
-        self._listener.start()
-        try:
-            self._write(pickle.dumps(job))  # through a pipe, because a list of processes shows arguments
-        except BaseException:
-            self.__exit__()
-            raise
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        assert self._process.stdin
-        assert self._process.stdout
-        with suppress(OSError):
-            self._process.stdin.close()  # the process ends with its standard input
-        try:
-            self._process.wait(timeout=10)
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            self._process.wait()
-        self._listener.join(timeout=5)
-        self._process.stdout.close()
+        self._input, self._output = pipes
+        threading.Thread(target=self._listen, daemon=True).start()
+        self._write(pickle.dumps(job))  # through a pipe, because a list of processes shows arguments
 
     def go(self) -> None:
         self.began = time.monotonic()
@@ -162,10 +139,9 @@ class _Process:
         self._write(f"{word}\n".encode())
 
     def _write(self, data: bytes) -> None:
-        assert self._process.stdin
         with suppress(OSError):  # the process has ended, which `poll` and `expect` report
-            self._process.stdin.write(data)
-            self._process.stdin.flush()
+            self._input.write(data)
+            self._input.flush()
 
     def forget(self, *words: str) -> None:
         """Ignore that the process has said these words before."""
@@ -197,8 +173,7 @@ class _Process:
         return recorded(self.job.path.format(life=self.job.life)) if self.job.path else (self.counts, [])
 
     def _listen(self) -> None:
-        assert self._process.stdout
-        for line in self._process.stdout:
+        for line in self._output:
             message = json.loads(line)
             with self._news:
                 self.counts = Counter(message.get("counts", self.counts))
@@ -206,6 +181,7 @@ class _Process:
                 self.result = message.get("result", self.result)
                 self.heard.add(message.get("word", ""))
                 self._news.notify_all()
+        self._output.close()
         with self._news:
             self.gone = True
             self._news.notify_all()

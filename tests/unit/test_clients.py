@@ -7,6 +7,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
@@ -388,12 +389,11 @@ def test_a_nemesis_whose_run_has_ended_stops_at_once_and_begins_nothing_more() -
 def test_who_takes_the_place_of_a_killed_client_is_told_that_the_run_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Mock] = []
 
-    def process(job: Job) -> Mock:
+    def process(job: Job, _: object) -> Mock:
         made.append(Mock(job=job, doomed=False, gone=False, heard=set()))
-        made[-1].__enter__ = lambda self: self
-        made[-1].__exit__ = lambda *_: None
         return made[-1]
 
+    monkeypatch.setattr(processes, "started", lambda *_: nullcontext([None]))
     monkeypatch.setattr(processes, "_Process", process)
     with processes.ClientProcesses([Job(VIEW, "causal", 1, 30.0, 0.0, 5.0, None, 0, 0)]) as crew:
         crew.go()

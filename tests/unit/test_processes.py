@@ -17,6 +17,7 @@ from pghc.cluster.local.processes import Command, Processes, kill
 from pghc.errors import ClusterError
 from pghc.topology import Credentials, View, load
 from pghc.verify.history import Read, Recorder
+from pghc.workload import forks
 from pghc.workload.clients import Job
 from pghc.workload.processes import ClientProcesses, recorded
 
@@ -97,3 +98,23 @@ def test_an_error_that_ends_all_clients_of_a_region_at_once_is_raised(
         clients.go()
         with pytest.raises(ClusterError, match=r"NameError: name 'time' is not defined, in line 11: return time\."):
             until("the clients have ended", clients.finished)
+
+
+def test_clients_that_hang_are_killed_when_their_run_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "hanging.py").write_text(
+        "import os, time\nfrom pghc.workload.forks import split\n"
+        "split()\nprint(input(), os.getpid(), flush=True)\ntime.sleep(100)\n"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    monkeypatch.setattr(forks, "ENDING", 0.1)
+    pids = set()
+    with forks.started("hanging", 3) as pipes:
+        for word, (given, answers) in zip((b"a", b"b", b"c"), pipes, strict=True):
+            given.write(word + b"\n")
+            given.flush()
+            with answers:
+                heard, pid = answers.readline().split()
+            assert heard == word
+            pids.add(int(pid))
+    assert len(pids) == 3
+    until("they have ended", lambda: not any(map(psutil.pid_exists, pids)), 30)

@@ -1,0 +1,79 @@
+"""Starts the client processes of a run as forks of one Python, because importing takes longer than a short run."""
+
+from __future__ import annotations
+
+import gc
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import BinaryIO
+
+from pghc.cluster.surroundings import python_environment
+
+#: The standard input and the standard output of a process.
+Pipes = tuple[BinaryIO, BinaryIO]
+
+#: Seconds that the processes have to end after their input has ended.
+ENDING = 10.0
+
+
+@contextmanager
+def started(module: str, count: int) -> Iterator[list[Pipes]]:
+    """The pipes of ``count`` processes of ``python -m module``, which end with the block. The caller closes outputs.
+
+    The module must call `split` first, and end when its input ends.
+    """
+    groups = [count] if sys.platform == "linux" else [1] * count  # elsewhere, forking without exec is not safe
+    with ExitStack() as stack:
+        yield [pipes for size in groups for pipes in stack.enter_context(_group(module, size))]
+
+
+@contextmanager
+def _group(module: str, count: int) -> Iterator[list[Pipes]]:
+    ours: list[Pipes] = []
+    theirs: list[int] = []
+    try:
+        while len(ours) < count:
+            (their_input, our_input), (our_output, their_output) = os.pipe(), os.pipe()
+            theirs += their_input, their_output
+            ours.append((os.fdopen(our_input, "wb"), os.fdopen(our_output, "rb")))
+        command, nowhere = [sys.executable, "-m", module, *map(str, theirs)], subprocess.DEVNULL
+        process = subprocess.Popen(
+            command, stdin=nowhere, stdout=nowhere, pass_fds=theirs, process_group=0, env=python_environment()
+        )
+    finally:
+        for each in theirs:
+            os.close(each)
+    try:
+        yield ours
+    finally:
+        for given, _ in ours:
+            with suppress(OSError):
+                given.close()
+        try:
+            process.wait(ENDING)
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+
+
+def split() -> None:
+    """Return once in each process that `started` has asked for, with its own standard input and output."""
+    ends = [int(each) for each in sys.argv[1:]]
+    count = len(ends) // 2
+    gc.freeze()  # else a collection in a fork would copy every page
+    mine = 0 if count == 1 else next((number for number in range(count) if not os.fork()), None)
+    if mine is not None:
+        os.dup2(ends[2 * mine], 0)
+        os.dup2(ends[2 * mine + 1], 1)
+        sys.stdin, sys.stdout = os.fdopen(0), os.fdopen(1, "w")
+    for each in ends:
+        os.close(each)
+    if mine is None:  # the parent of the forks
+        with suppress(ChildProcessError):
+            while True:
+                os.wait()
+        os._exit(0)
