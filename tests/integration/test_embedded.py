@@ -139,6 +139,7 @@ def test_a_durable_cluster_waits_for_the_disk_and_stays_so(directory: Path) -> N
         backend.down(purge=True)
 
 
+@pytest.mark.memory
 def test_every_server_answers_and_says_what_it_is(shared: Embedded) -> None:
     details = {
         ("zookeeper", "leader"),
@@ -576,10 +577,12 @@ replacement.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
     until("the links have their delays", lambda: has_its_delays(Embedded(stopped)))
 
 
-def test_a_new_cluster_does_without_a_damaged_directory_in_the_cache(
+def test_a_cluster_does_without_damaged_files_in_the_cache(
     directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    tools = replace(fetch.find_tools(print), cache=tmp_path)
+    classes = tmp_path / "classes.jsa"
+    classes.write_text("damage")
+    tools = replace(fetch.find_tools(print), cache=tmp_path, classes=classes)  # as if damaged after the check
     monkeypatch.setattr(fetch, "find_tools", lambda *_, **__: tools)
     backend = Embedded(directory, small(), owner=True)
     backend.up()
@@ -591,6 +594,9 @@ def test_a_new_cluster_does_without_a_damaged_directory_in_the_cache(
     backend.up()
     assert backend.status().healthy
     assert prepared.is_whole(kept), "the next cluster has it again"
+    backend.kill("r1-zookeeper")
+    backend.start("r1-zookeeper")
+    assert str(classes) not in " ".join(psutil.Process(node(backend, "r1-zookeeper").pid).cmdline())
 
 
 def test_a_cluster_outlives_its_starter_and_leaves_nothing_when_its_supervisor_is_killed(stopped: Path) -> None:

@@ -143,6 +143,11 @@ class Deployment:
         if any(node.role == "api" for node in self.nodes):
             self._processes.preload(API_MODULE)
 
+    def check_archive(self) -> None:
+        """Do without the archive of classes if it was damaged since the cluster's start. Java would crash with it."""
+        if self._tools.classes and not is_whole(self._tools.classes):
+            self._tools = replace(self._tools, classes=None)
+
     def command(self, node: Node) -> Command:
         """The command that starts the node."""
         if node.role == "api":  # as ourselves: another user may not reach our packages

@@ -382,6 +382,8 @@ class Supervisor:
         for port in self._deployment.ports[node.name].values():
             if not is_free(port):
                 raise PortTakenError(node, port)
+        if node.role == "zookeeper" and node.name in self._servers:
+            self._deployment.check_archive()
         if node.role == "zookeeper" and not (self._deployment.data / node.name).exists():
             self._deployment.configure(self._running_wan())
         try:
