@@ -11,14 +11,17 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 from clusters import embedded, unfork
 
-from pghc.cluster import CanPartition, CanPause, default_directory
+from pghc.cluster import default_directory
 from pghc.cluster.kubernetes.kind import Kind, cluster_name, environment
 from pghc.cluster.local.embedded import Embedded
+from pghc.cluster.probes import probe
+from pghc.errors import PghcError
 
 # Whatever starts the tests may ignore Ctrl-C, as a shell does for what runs in the background; processes inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -44,6 +47,16 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Begin with the longest files, so that at the end no process works alone."""
     places = {name: place for place, name in enumerate((*LONGEST, *FOLDERS, LAST))}
     items.sort(key=lambda item: places.get(item.path.name, places.get(item.path.parent.name, 0)))
+
+
+@pytest.fixture(autouse=True)
+def memory_unread(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Tests ask for the status all the time, and reading the servers' memory is up to half of its cost."""
+    with pytest.MonkeyPatch.context() as patch:
+        if not request.node.get_closest_marker("memory"):
+            patch.setattr("pghc.cluster.local.processes.memory_of_trees", lambda _: {})
+            patch.setattr("pghc.cluster.kubernetes.status._memory", lambda *_: {})
+        yield
 
 
 @pytest.fixture(scope="session")
@@ -118,21 +131,29 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 def _heal(backend: Embedded) -> None:
-    status = backend.status()
-    if status.healthy:
-        if any(link.delay_ms != link.nominal_ms for link in status.links):
+    if _has_no_fault(backend):
+        backend.heal_links()  # their delays
+    else:
+        status = backend.status()
+        for node in status.nodes:
+            if node.state == "paused":
+                backend.resume(node.name)
+        if status.running:
             backend.heal_links()
-        _restore(backend)
-        return
-    assert isinstance(backend, CanPause)
-    assert isinstance(backend, CanPartition)
-    for node in status.nodes:
-        if node.state == "paused":
-            backend.resume(node.name)
-    if status.running:
-        backend.heal_links()
-    backend.up()
+        backend.up()
     _restore(backend)
+
+
+def _has_no_fault(backend: Embedded) -> bool:
+    """All servers run, all links are open, and ZooKeeper has a quorum. `status` takes twenty times as long."""
+    with suppress(PghcError):
+        regions = backend.topology.regions
+        return (
+            all(each["state"] == "running" for each in backend._ask("nodes"))
+            and all(link.state == "open" for link in backend.links())
+            and all(probe(backend.topology.node(each.zookeeper), backend.view(each.name), 4)[0] for each in regions)
+        )
+    return False
 
 
 def _restore(backend: Embedded) -> None:

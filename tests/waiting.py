@@ -13,11 +13,13 @@ RECOVERY = 240.0
 
 def eventually(condition: Callable[[], bool], seconds: float = 60.0) -> bool:
     """Ask again and again, for so long at most; whether there was a yes."""
-    deadline = time.monotonic() + seconds
+    asked = time.monotonic()
+    deadline = asked + seconds
     while not condition():
-        if time.monotonic() > deadline:
+        if (now := time.monotonic()) > deadline:
             return False
-        time.sleep(0.1)
+        time.sleep(min(max(now - asked, 0.1), 1.0))  # a costly question must not take the processor from the servers
+        asked = time.monotonic()
     return True
 
 

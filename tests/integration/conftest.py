@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from functools import partial
 
 import pytest
@@ -52,16 +52,17 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Embedded]:
 
 
 @pytest.fixture
-def lossy(whole: Embedded) -> Iterator[Embedded]:
-    """With an empty chain, and every server up again afterwards."""
-    whole.up()
-    begun(whole)
-    yield whole
-    if whole.status().healthy:
-        return
-    with suppress(PghcError):
+def lossy(whole: Embedded) -> Embedded:
+    """With an empty chain and every server up, whatever the test before has lost."""
+    try:
         whole.up()
-    for region in whole.topology.names:
-        if whole.view(region).primary() in whole.lacking():
-            whole.rebuild(region)
-    whole.up()
+        complete = not whole.lacking()
+    except PghcError:
+        complete = False
+    if not complete:
+        for region in whole.topology.names:
+            if whole.view(region).primary() in whole.lacking():
+                whole.rebuild(region)
+        whole.up()
+    begun(whole)
+    return whole

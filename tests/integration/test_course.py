@@ -15,9 +15,9 @@ from pghc.cluster.local.embedded import Embedded
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
 ROOT = Path(__file__).parents[2]
-LESSON = "04-chain"
-RIGHT = (ROOT / "notebooks/solutions/04.py").read_text()
-ANSWERS = {"right": RIGHT, "wrong": RIGHT.replace("last.zk_id + 1", "last.zk_id")}
+LESSON = "19-counting"
+RIGHT = (ROOT / "notebooks/solutions/19.py").read_text()
+ANSWERS = {"right": RIGHT, "wrong": RIGHT.replace("max(x[0], y[0])", "x[0] + y[0]")}
 
 
 def exercise(notebook: nbformat.NotebookNode) -> nbformat.NotebookNode:

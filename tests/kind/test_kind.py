@@ -15,6 +15,7 @@ from typing import Any
 from uuid import uuid4
 
 import httpx
+import pytest
 from clusters import now
 from waiting import RECOVERY, Stalls, until
 
@@ -219,7 +220,9 @@ def engine(*arguments: str) -> str:
     return subprocess.run(["docker", *arguments], check=True, capture_output=True, text=True, timeout=60).stdout
 
 
-def test_a_servers_memory_follows_its_pods_limit(kind: Kind) -> None:
+@pytest.mark.memory
+def test_a_servers_memory_is_reported_and_follows_its_pods_limit(kind: Kind) -> None:
+    until("status has each server's memory", lambda: all(node.memory for node in kind.status().nodes))
     region = kind.topology.regions[0]
     path = "jsonpath={.spec.containers[0].resources.limits.memory}"
     limit = kubectl(kind, "get", "pod", "primary-0", "-n", region.name, "-o", path)

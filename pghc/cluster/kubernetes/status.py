@@ -144,7 +144,8 @@ def _is_starting(found: Json) -> bool:
 def _memory(access: Access, region: str, machine: str, seconds: float) -> dict[str, int]:
     """Bytes that each pod of a region uses, as its kubelet has them; nothing where it does not answer in time."""
     with suppress(ClusterError, ValueError, LookupError):
-        raw = access.kubectl("get", "--raw", f"/api/v1/nodes/{machine}/proxy/stats/summary", seconds=seconds)
+        path = f"/api/v1/nodes/{machine}/proxy/stats/summary?only_cpu_and_memory=true"
+        raw = access.kubectl("get", "--raw", path, seconds=seconds)
         return {
             each["podRef"]["name"]: int(each.get("memory", {}).get("workingSetBytes", 0))
             for each in json.loads(raw)["pods"]
