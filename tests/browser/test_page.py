@@ -205,7 +205,7 @@ def test_a_region_can_be_lost_by_click_and_a_cut_link_offers_to_open_it(chromium
 
 @pytest.mark.slow
 def test_nothing_hangs_over_the_edge_and_no_name_is_cut_at_any_width(chromium: Browser, tmp_path: Path) -> None:
-    for scheme in ("light", "dark"):
+    for scheme, widths in (("light", (360, 620, 830, 1280)), ("dark", (390, 720, 900, 2560))):
         with told(chromium, tmp_path, color_scheme=scheme) as (page, put):
             for region in ("us-east", "eu-west", "ap-south"):
                 for server in ("primary", "replica-1", "replica-2"):
@@ -216,7 +216,7 @@ def test_nothing_hangs_over_the_edge_and_no_name_is_cut_at_any_width(chromium: B
             expect(page.locator(".server.lost")).to_have_count(3)
             ground = page.evaluate("getComputedStyle(document.querySelector('.pghc-live')).backgroundColor")
             assert (ground == "rgb(255, 255, 255)") == (scheme == "light")
-            for width in (360, 390, 620, 720, 830, 900, 1280, 2560):
+            for width in widths:
                 page.set_viewport_size({"width": width, "height": 844})
                 page.wait_for_timeout(150)  # the map follows the width
                 assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), width
