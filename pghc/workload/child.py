@@ -1,6 +1,6 @@
 """``python -m pghc.workload.child``: the process of one region's clients.
 
-It reads its `Job` and then commands from standard input, reports on standard output, and ends with its parent.
+It reads its `Job` and then commands from one pipe, reports on another, and ends with the run.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
 from functools import partial
+from typing import BinaryIO
 
 from pghc.errors import PghcError, Unavailable, raised
 from pghc.topology import View
@@ -30,14 +31,16 @@ from pghc.zookeeper import Client
 RENEWED = 5.0
 
 
-def _say(**message: object) -> None:
-    sys.stdout.write(json.dumps(message) + "\n")
-    sys.stdout.flush()
+def _report(reports: BinaryIO, **message: object) -> None:
+    reports.write(json.dumps(message).encode() + b"\n")
+    reports.flush()
 
 
 def main() -> None:
-    split()
-    job: Job = pickle.load(sys.stdin.buffer)  # noqa: S301  # from our own parent
+    commands, reports = split()
+    say = partial(_report, reports)
+    sys.stdout = sys.stderr  # for a writer that prints
+    job: Job = pickle.load(commands)  # noqa: S301  # from our own parent
     gc.set_threshold(100_000)  # with tens of thousands of appends in flight, each garbage collection is slow
     words: set[str] = set()
     heard = threading.Condition()
@@ -49,15 +52,15 @@ def main() -> None:
         if name in doom:
             os.kill(os.getpid(), signal.SIGKILL)
         if nap := naps.pop(name, None):
-            _say(word=f"paused {name}")
+            say(word=f"paused {name}")
             _sleep(writer, *nap)
-            _say(word=f"over {name}")
+            say(word=f"over {name}")
         elif name in breaks:
             breaks.remove(name)
             threading.Timer(_on_its_way(job.view), _break_connections, (writer,)).start()
 
     def listen() -> None:
-        for line in sys.stdin.buffer:
+        for line in commands:
             word, _, argument = line.decode().strip().partition(" ")
             if word == "die":
                 doom.append(argument)
@@ -82,6 +85,7 @@ def main() -> None:
         with heard:
             heard.wait_for(lambda: word in words)
 
+    threading.Thread(target=listen, daemon=True).start()  # before the writer is opened, which may hang
     try:
         with ExitStack() as stack:
             path = job.path.format(life=job.life) if job.path else None
@@ -89,15 +93,14 @@ def main() -> None:
             writer = stack.enter_context(_open(job, step))
             clients = RegionClients(job, writer, recorder)
             stack.callback(clients.close)
-            threading.Thread(target=listen, daemon=True).start()
-            threading.excepthook = partial(_complain, clients.region)
-            _say(word="ready")
+            threading.excepthook = partial(_complain, say, clients.region)
+            say(word="ready")
             wait_for("go")
             ended = threading.Event()
 
             def report() -> None:
                 while not ended.wait(0.2):
-                    _say(counts=dict(clients.counts))
+                    say(counts=dict(clients.counts))
 
             threading.Thread(target=report, daemon=True).start()
             seconds = clients.run()
@@ -107,19 +110,19 @@ def main() -> None:
             counts = {name: clients.counts[name] for name in COUNTS}
             common = dict(clients.errors.most_common(20))
             result = {**counts, "seconds": seconds, "errors": common, "latencies_ms": list(clients.latencies)}
-            _say(word="finished", counts=counts, result=result)
+            say(word="finished", counts=counts, result=result)
             wait_for("stop")  # the writer still applies entries of other regions
     except PghcError as error:
-        _say(error=str(error))
+        say(error=str(error))
     except Exception as error:  # the parent reports it
-        _say(error=raised(error))
-    os._exit(0)  # a normal exit would wait for the thread that reads standard input
+        say(error=raised(error))
+    os._exit(0)  # a normal exit would wait for the thread that reads commands
 
 
-def _complain(region: str, problem: threading.ExceptHookArgs) -> None:
+def _complain(say: Callable[..., None], region: str, problem: threading.ExceptHookArgs) -> None:
     """Report the error of a writer that ended a client's thread."""
     if problem.thread and problem.thread.name.startswith(f"{region}/"):
-        _say(error=f"the writer raised {raised(problem.exc_value or problem.exc_type())}")
+        say(error=f"the writer raised {raised(problem.exc_value or problem.exc_type())}")
     else:
         threading.__excepthook__(problem)
 

@@ -13,7 +13,7 @@ from typing import BinaryIO
 
 from pghc.cluster.surroundings import python_environment
 
-#: The standard input and the standard output of a process.
+#: The input and the output of a process.
 Pipes = tuple[BinaryIO, BinaryIO]
 
 #: Seconds that the processes have to end after their input has ended.
@@ -60,20 +60,17 @@ def _group(module: str, count: int) -> Iterator[list[Pipes]]:
             process.wait()
 
 
-def split() -> None:
-    """Return once in each process that `started` has asked for, with its own standard input and output."""
+def split() -> Pipes:
+    """Return once in each process that `started` has asked for, with its ends of its pipes."""
     ends = [int(each) for each in sys.argv[1:]]
-    count = len(ends) // 2
+    pairs = list(zip(ends[::2], ends[1::2], strict=True))
     gc.freeze()  # else a collection in a fork would copy every page
-    mine = 0 if count == 1 else next((number for number in range(count) if not os.fork()), None)
-    if mine is not None:
-        os.dup2(ends[2 * mine], 0)
-        os.dup2(ends[2 * mine + 1], 1)
-        sys.stdin, sys.stdout = os.fdopen(0), os.fdopen(1, "w")
-    for each in ends:
+    mine = pairs[0] if len(pairs) == 1 else next((pair for pair in pairs if not os.fork()), None)
+    for each in {*ends} - {*(mine or ())}:
         os.close(each)
     if mine is None:  # the parent of the forks
         with suppress(ChildProcessError):
             while True:
                 os.wait()
         os._exit(0)
+    return os.fdopen(mine[0], "rb"), os.fdopen(mine[1], "wb")

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import select
 import sys
 import time
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import psutil
@@ -81,29 +83,51 @@ class Broken(nullcontext):
 
     def __init__(self, view, step):
         super().__init__(self)
+        print("hello", flush=True)
 
     def append(self, request_id, timeout):
         return time.monotonic()
+
+class Hanging(Broken):
+    def __init__(self, view, step):
+        __import__("time").sleep(200)
 """
 
 
-def test_an_error_that_ends_all_clients_of_a_region_at_once_is_raised(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def job(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Job:
     (tmp_path / "broken_writer.py").write_text(BROKEN)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     view = View("us-east", load(), {}, Credentials())
-    job = Job(view, "broken_writer:Broken", clients=2, seconds=60, reads=0, timeout=5, path=None, in_flight=0, seed=0)
+    return Job(view, "broken_writer:Broken", clients=2, seconds=60, reads=0, timeout=5, path=None, in_flight=0, seed=0)
+
+
+def test_a_writer_may_print_and_an_error_that_ends_all_its_clients_is_raised(
+    job: Job, capfd: pytest.CaptureFixture[str]
+) -> None:
     with ClientProcesses([job]) as clients:
         clients.go()
-        with pytest.raises(ClusterError, match=r"NameError: name 'time' is not defined, in line 11: return time\."):
+        with pytest.raises(ClusterError, match=r"NameError: name 'time' is not defined, in line 12: return time\."):
             until("the clients have ended", clients.finished)
+    assert "hello" in capfd.readouterr().err
+
+
+def test_clients_end_by_themselves_while_their_writer_hangs_in_opening(
+    job: Job, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pghc.workload.processes.READY", 0.1)
+    monkeypatch.setattr(forks, "ENDING", 100)  # as if their parent were dead, and could not kill them
+    began = time.monotonic()
+    with pytest.raises(ClusterError, match="not ready"):
+        ClientProcesses([replace(job, writer="broken_writer:Hanging")] * 2)
+    assert time.monotonic() - began < 60
 
 
 def test_clients_that_hang_are_killed_when_their_run_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "hanging.py").write_text(
         "import os, time\nfrom pghc.workload.forks import split\n"
-        "split()\nprint(input(), os.getpid(), flush=True)\ntime.sleep(100)\n"
+        "given, said = split()\nsaid.write(b'%s %d\\n' % (given.readline().strip(), os.getpid()))\nsaid.flush()\n"
+        "time.sleep(100)\n"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr(forks, "ENDING", 0.1)
@@ -118,3 +142,20 @@ def test_clients_that_hang_are_killed_when_their_run_ends(tmp_path: Path, monkey
             pids.add(int(pid))
     assert len(pids) == 3
     until("they have ended", lambda: not any(map(psutil.pid_exists, pids)), 30)
+
+
+def test_a_client_that_ends_is_noticed_while_others_run_and_all_end_with_their_input(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "reading.py").write_text(
+        "from pghc.workload.forks import split\ngiven, said = split()\n"
+        "given.readline()\nsaid.write(b'bye')\nsaid.close()"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    with forks.started("reading", 2) as [(given, first), (_, second)], first:
+        given.write(b"\n")
+        given.flush()
+        assert first.read(3) == b"bye"
+        assert select.select([first], [], [], 30)[0], "no other process keeps its output open"
+    with second:
+        assert second.read() == b"bye", "it has ended by itself, and was not killed"
