@@ -65,7 +65,9 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
     if unknown := _first_that_is(None, each):
         return unknown, each
     count = max(verdict.checked["entries"] for verdict in each.values())
-    return Verdict(True, f"{count} entries, every link holds, {len(each)} regions agree"), each
+    ends = dict(zip(views, (end for end, _ in reached), strict=True))
+    behind = "".join(f"; {name} is behind, at entry {end}" for name, end in ends.items() if end < max(ends.values()))
+    return Verdict(True, f"{count} entries, every link holds, {len(each)} regions agree{behind}"), each
 
 
 @contextmanager

@@ -20,6 +20,7 @@ from uuid import uuid4
 
 import pytest
 from clusters import begun
+from replacing import followers
 from waiting import eventually, until
 
 from pghc.chain import Row, link
@@ -463,6 +464,11 @@ def test_a_run_refuses_a_patience_outside_its_limits(running_cluster: Embedded) 
     for patience in (0, -1, float("nan"), float("inf")):
         with pytest.raises(BadInput, match="patience"):
             runs.run(running_cluster, patience=patience)
+
+
+def test_status_blames_a_cut_link_and_no_server(pghc: Pghc, cluster: Embedded) -> None:
+    with Faults(cluster).partition(*followers(cluster)):
+        assert eventually(lambda: "Not every link is open" in pghc.run("status").stdout)
 
 
 @pytest.mark.parametrize("how", [pytest.param("cut off", marks=pytest.mark.slow), "killed"])

@@ -187,6 +187,9 @@ def test_a_short_chain_hides_no_fork_between_longer_ones(cluster: Backend, admin
     assert all(each[name].valid for name in views)
     assert verdict.valid is False
     assert "2 entries claim place 6" in str(verdict)
+    with Reader(views["eu-west"], "eu-west-primary", admin=True) as reader:
+        load(reader, rows)
+    assert str(audit_regions(views)[0]).endswith("3 regions agree; ap-south is behind, at entry 2.")
 
 
 def test_what_a_region_lacks_below_the_last_entries_that_were_asked_for_is_no_fork(
