@@ -146,7 +146,7 @@ class Supervisor:
             self._files.save(self._cluster)
 
     async def _start_zookeeper(self) -> None:
-        """Start ZooKeeper so that the central region's server leads.
+        """Start ZooKeeper so that the central region's server leads, unless another one has a longer log.
 
         Until it is part of a quorum, the others are split into two halves that are cut off from each other. Neither
         can elect a leader without it. If a server has lost its data, it cannot vote, and no link is cut.
