@@ -23,4 +23,4 @@ def test_naive_writers_leave_different_chains_and_causal_ones_the_same(lesson: L
     assert "different chains" in lesson.shows("outcome")
     assert lesson.value("causal.verdict.valid") is True
     assert lesson.value("len({lab.chain(region, 1)['hash'].item() for region in lab.regions})") == 1
-    assert lesson.value("naive.latency_ms() < causal.latency_ms()") is True
+    assert lesson.value("naive.latency_ms(0) < causal.latency_ms(0)") is True

@@ -19,7 +19,7 @@ def test_the_figure_shows_an_entry_that_was_written_before_the_one_below_it_arri
 
 def test_number_and_wait_is_valid_and_costs_time(lesson: Lesson) -> None:
     assert lesson.value("causal.verdict.valid") is True
-    assert lesson.value("causal.latency_ms() > numbered.latency_ms()")
+    assert lesson.value("causal.latency_ms() > 1.3 * numbered.latency_ms(0)")  # load raises a median, hardly a minimum
 
 
 def test_the_model_solution_is_green_and_no_wait_is_red(lesson: Lesson) -> None:
