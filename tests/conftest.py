@@ -51,7 +51,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture(autouse=True)
 def memory_unread(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Tests ask for the status all the time, and reading the servers' memory is up to half of its cost."""
+    """Tests ask for the status all the time, and reading the servers' memory is a fifth of its cost."""
     with pytest.MonkeyPatch.context() as patch:
         if not request.node.get_closest_marker("memory"):
             patch.setattr("pghc.cluster.local.processes.memory_of_trees", lambda _: {})
@@ -145,7 +145,7 @@ def _heal(backend: Embedded) -> None:
 
 
 def _has_no_fault(backend: Embedded) -> bool:
-    """All servers run, all links are open, and ZooKeeper has a quorum. `status` takes twenty times as long."""
+    """All servers run, all links are open, and ZooKeeper has a quorum. Unlike `status`, it asks no database."""
     with suppress(PghcError):
         regions = backend.topology.regions
         return (
