@@ -8,7 +8,7 @@ from typing import Any
 
 from pghc.cli import interrupts, terminal
 from pghc.cluster import Backend
-from pghc.errors import BadInput
+from pghc.errors import BadInput, ClusterError
 from pghc.faults.trials import trial
 from pghc.verify import history
 from pghc.verify.checker import check as check_events
@@ -49,6 +49,10 @@ def run(cluster: Backend, writer: str, seconds: float, nemesis: bool, seed: int,
             terminal.say(f"  {count} × {error}")
         terminal.say(f"history: {done.path}")
         terminal.put_verdict(verdict, cluster.topology.names)
+    if verdict.exit_code == 0 and done.failed and not (done.appends or done.unknown or nemesis):
+        [(why, _)] = done.errors.most_common(1)
+        anew = "" if options["fresh"] else "Without --continue, a run begins a new chain for its writer. "
+        raise ClusterError(f"every append of this run failed: {why}", f"{anew}`pghc status` checks the servers")
     return verdict.exit_code
 
 

@@ -305,6 +305,13 @@ def test_a_run_that_continues_keeps_the_chain(pghc: Pghc) -> None:
     assert rows(pghc("tail", "-n", "1000", "--json"))[:1] == first
 
 
+def test_a_run_whose_appends_all_fail_is_an_error_although_the_chain_stays_valid(pghc: Pghc) -> None:
+    pghc("append")
+    done = pghc.run("run", "--writer", "naive", "--seconds", "0.2", "--continue", "--json")
+    assert (done.returncode, sum(json.loads(done.stdout)["appends"].values())) == (UNKNOWN, 0)
+    assert "Without --continue" in done.stderr
+
+
 @pytest.mark.parametrize("everywhere", [False, True], ids=["of causal", "of broadcast"])
 def test_a_run_that_continues_is_valid_although_an_earlier_writer_left_an_entry_in_the_log(
     pghc: Pghc, cluster: Embedded, everywhere: bool
