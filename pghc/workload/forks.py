@@ -9,7 +9,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from typing import BinaryIO
+from typing import BinaryIO, NoReturn
 
 from pghc.cluster.surroundings import python_environment
 
@@ -18,6 +18,8 @@ Pipes = tuple[BinaryIO, BinaryIO]
 
 #: Seconds that the processes have to end after their input has ended.
 ENDING = 10.0
+#: Elsewhere, forking without exec is not safe.
+FORKING = sys.platform == "linux"
 
 
 @contextmanager
@@ -26,7 +28,7 @@ def started(module: str, count: int) -> Iterator[list[Pipes]]:
 
     The module must call `split` first, and end when its input ends.
     """
-    groups = [count] if sys.platform == "linux" else [1] * count  # elsewhere, forking without exec is not safe
+    groups = [count] if FORKING else [1] * count
     with ExitStack() as stack:
         yield [pipes for size in groups for pipes in stack.enter_context(_group(module, size))]
 
@@ -65,12 +67,26 @@ def split() -> Pipes:
     ends = [int(each) for each in sys.argv[1:]]
     pairs = list(zip(ends[::2], ends[1::2], strict=True))
     gc.freeze()  # else a collection in a fork would copy every page
-    mine = pairs[0] if len(pairs) == 1 else next((pair for pair in pairs if not os.fork()), None)
+    owner = os.getppid()
+    mine = next((pair for pair in pairs if not os.fork()), None) if FORKING else pairs[0]
     for each in {*ends} - {*(mine or ())}:
         os.close(each)
-    if mine is None:  # the parent of the forks
-        with suppress(ChildProcessError):
-            while True:
-                os.wait()
-        os._exit(0)
+    if mine is None:
+        _watch_over_forks(owner)
     return os.fdopen(mine[0], "rb"), os.fdopen(mine[1], "wb")
+
+
+def _watch_over_forks(owner: int) -> NoReturn:
+    """When the forks or their owner have ended, kill this process group: a user's writer may hang, or start more."""
+
+    def look(*_: object) -> None:
+        if os.getppid() != owner:
+            os.killpg(os.getpid(), signal.SIGKILL)
+
+    signal.signal(signal.SIGALRM, look)
+    signal.setitimer(signal.ITIMER_REAL, 1, 1)
+    with suppress(ChildProcessError):
+        while True:
+            os.wait()
+    os.killpg(os.getpid(), signal.SIGKILL)
+    os._exit(0)

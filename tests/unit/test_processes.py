@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import select
+import subprocess
 import sys
 import time
 from contextlib import suppress
@@ -159,3 +160,23 @@ def test_a_client_that_ends_is_noticed_while_others_run_and_all_end_with_their_i
         assert select.select([first], [], [], 30)[0], "no other process keeps its output open"
     with second:
         assert second.read() == b"bye", "it has ended by itself, and was not killed"
+
+
+@pytest.mark.skipif(not forks.FORKING, reason="only forks have a process that watches over them")
+@pytest.mark.parametrize(
+    ("client", "owner"), [("given.read()", "pass"), ("time.sleep(100)", "os.kill(os.getpid(), 9)")]
+)
+def test_what_a_client_has_started_ends_with_its_run_and_with_a_killed_owner(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, client: str, owner: str
+) -> None:
+    (tmp_path / "starting.py").write_text(
+        "import subprocess, time\nfrom pghc.workload.forks import split\ngiven, said = split()\n"
+        f"said.write(b'%d\\n' % subprocess.Popen(['sleep', '100']).pid)\nsaid.flush()\n{client}\n"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    program = (
+        "import os\nfrom pghc.workload.forks import started\nwith started('starting', 1) as [(_, said)]:\n"
+        f"    print(int(said.readline()), flush=True)\n    {owner}\n"
+    )
+    pid = int(subprocess.run([sys.executable, "-c", program], stdout=subprocess.PIPE, timeout=60, check=False).stdout)
+    until("it has ended", lambda: not psutil.pid_exists(pid), 30)
