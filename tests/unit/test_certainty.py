@@ -594,6 +594,22 @@ def test_a_lock_holder_that_was_overtaken_while_it_waited_claims_nothing(now: Cu
     assert world.claims == [0, 0]
 
 
+def test_a_lock_holder_whose_number_another_has_claimed_inserts_nothing() -> None:
+    world = World()
+    with opened("locked", world) as writer:
+        writer.step = lambda step: step == "waited" and world.claim(0, 1, 0)
+        assert isinstance(outcome(writer, str(uuid4()), 60), Conflict)
+    assert not world.rows
+
+
+def test_a_lock_holder_inserts_nothing_until_the_entry_before_has_arrived() -> None:
+    world = World()
+    world.claims = [1, 1]
+    with opened("locked", world) as writer:
+        assert isinstance(outcome(writer, str(uuid4()), 1), Unavailable)
+    assert not world.rows
+
+
 def test_a_writer_waits_longer_than_the_slowest_link_of_its_own_topology_takes() -> None:
     for milliseconds in (1, 95, 1500):
         topology = load()
