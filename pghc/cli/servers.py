@@ -58,9 +58,9 @@ def put_status(cluster: Backend, json: bool) -> int:
         if now.forked:
             forked = "The chain is forked: regions hold different entries under one number."
             terminal.say(f"{forked} The next run begins a new chain.", style="yellow")
-        if not now.healthy and all(node.accessible for node in now.nodes):
+        if any(link.state != "open" for link in now.links):
             terminal.say(terminal.aimed("Not every link is open. `pghc up` restores the links."), style="yellow")
-        elif not now.healthy:
+        if not all(node.accessible for node in now.nodes):
             terminal.say(f"Not everything answers. {terminal.aimed(now.remedy)}", style="yellow")
     else:
         terminal.say(terminal.aimed(f"No {now.backend} cluster runs in {now.directory}. `pghc up` starts one."))
