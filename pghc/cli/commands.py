@@ -313,8 +313,8 @@ def run(
 ) -> None:
     """Let clients in every region append at once, and judge the result.
 
-    Exit code 0: valid. 1: invalid. 2: unknown, or every append failed. If a writer that must be valid fails under
-    --nemesis, the command keeps the history, the faults and the servers' logs, and prints where.
+    Exit code 0: valid. 1: invalid. 2: unknown, or valid although every append failed. If a writer that must be
+    valid fails under --nemesis, the command keeps the history, the faults and the servers' logs, and prints where.
     """
     from pghc.cli import histories
 

@@ -16,12 +16,13 @@ from pghc.verify.edn import to_edn
 from pghc.verify.merge import ordered
 from pghc.verify.shiviz import to_shiviz
 from pghc.workload.runs import Run, assign
+from pghc.writers import NAMES, writer_class
 
 
 def run(cluster: Backend, writer: str, seconds: float, nemesis: bool, seed: int, json: bool, **options: Any) -> int:
     """Let clients append, print what came of it, and return the verdict's exit code."""
     check_writable(options["history_path"])
-    assign(writer, cluster.topology.names)
+    _check_shared({name for _, name in assign(writer, cluster.topology.names)})
     interrupts.leaves(
         "what was appended stays in the chain, and no history is kept" + ("; all faults are healed" if nemesis else "")
     )
@@ -49,11 +50,22 @@ def run(cluster: Backend, writer: str, seconds: float, nemesis: bool, seed: int,
             terminal.say(f"  {count} × {error}")
         terminal.say(f"history: {done.path}")
         terminal.put_verdict(verdict, cluster.topology.names)
-    if verdict.exit_code == 0 and done.failed and not (done.appends or done.unknown or nemesis):
-        [(why, _)] = done.errors.most_common(1)
-        anew = "" if options["fresh"] else "Without --continue, a run begins a new chain for its writer. "
-        raise ClusterError(f"every append of this run failed: {why}", f"{anew}`pghc status` checks the servers")
+    if verdict.valid and done.failed and not (done.appends or done.unknown):  # valid only for earlier runs' entries
+        raise ClusterError(
+            f"every append of this run failed: {done.errors.most_common(1)[0][0]}",
+            "Without --continue, a run begins a new chain for its writer. `pghc status` checks the servers",
+        )
     return verdict.exit_code
+
+
+def _check_shared(writers: set[str]) -> None:
+    """Refuse writers of the lab that would refuse each other's chain. Raises `BadInput`."""
+    ours = [name for name in NAMES if name in writers]
+    if len({writer_class(name).ordering for name in ours}) > 1:
+        raise BadInput(
+            f"{' and '.join(ours)} cannot share a chain; nothing was written",
+            "Run them one after the other. Only causal and broadcast can share a chain.",
+        )
 
 
 def report(done: Run) -> dict[str, Any]:

@@ -312,6 +312,21 @@ def test_a_run_whose_appends_all_fail_is_an_error_although_the_chain_stays_valid
     assert "Without --continue" in done.stderr
 
 
+def test_writers_that_cannot_share_a_chain_are_refused_before_the_chain_is_deleted(pghc: Pghc) -> None:
+    first = rows(pghc("append", "--json"))
+    for writers in ("causal+locked", "locked/numbered"):
+        assert "cannot share a chain" in pghc.fails("run", "--writer", writers)
+    assert rows(pghc("tail", "--json")) == first
+
+
+def test_a_run_of_two_writers_in_which_only_some_appends_fail_ends_with_its_verdict(pghc: Pghc) -> None:
+    pghc("append")
+    writers = "causal+pghc.writers.naive:Naive"  # the second is refused
+    done = json.loads(pghc("run", "--writer", writers, "--seconds", "0.2", "--continue", "--json"))
+    assert done["failed"]
+    assert any(done["appends"].values())
+
+
 @pytest.mark.parametrize("everywhere", [False, True], ids=["of causal", "of broadcast"])
 def test_a_run_that_continues_is_valid_although_an_earlier_writer_left_an_entry_in_the_log(
     pghc: Pghc, cluster: Embedded, everywhere: bool
