@@ -65,7 +65,8 @@ def urls(cluster: Embedded) -> dict[str, str]:
 
 @pytest.fixture
 def client() -> Iterator[httpx.Client]:
-    with httpx.Client(timeout=30) as client:
+    """Threads may share it. It keeps no connection, as httpx may close an idle one that another thread has just got."""
+    with httpx.Client(timeout=30, headers={"Connection": "close"}) as client:
         yield client
 
 
@@ -229,10 +230,10 @@ def test_every_documented_route_answers(urls: dict[str, str], client: httpx.Clie
 
 
 def test_the_same_key_gives_the_same_row_through_every_node_also_at_the_same_time(
-    cluster: Embedded, urls: dict[str, str]
+    cluster: Embedded, urls: dict[str, str], client: httpx.Client
 ) -> None:
     keys = [f"order {n}".replace(" ", "-") for n in range(5)]
-    with ThreadPoolExecutor(30) as pool, httpx.Client(timeout=30) as client:
+    with ThreadPoolExecutor(30) as pool:
 
         def post(url: str, key: str) -> Row:
             answer = once_taken(client, url, {"Idempotency-Key": key})
