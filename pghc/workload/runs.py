@@ -121,11 +121,11 @@ def assign(writer: str, regions: Sequence[str]) -> list[tuple[str, str]]:
     "causal": all clients use it. "causal+broadcast": each region has clients of both. "causal/broadcast": the regions
     take turns.
     """
-    turns = writer.split("/")
-    shares = [(name, each) for turn, name in enumerate(regions) for each in turns[turn % len(turns)].split("+")]
-    for _, each in shares:
-        check_name(each)
-    return shares
+    turns = [dict.fromkeys(turn.split("+")) for turn in writer.split("/")]  # a name twice would share one history file
+    for turn in turns:
+        for each in turn:
+            check_name(each)
+    return [(name, each) for number, name in enumerate(regions) for each in turns[number % len(turns)]]
 
 
 def _jobs(

@@ -375,6 +375,7 @@ def test_what_would_use_a_chain_that_is_in_use_is_refused_at_once_and_told_by_wh
         ("verify", "--region", "mars"),
         ("append", "--writer", "psychic"),
         ("run", "--writer", "psychic"),
+        ("run", "--writer", "causal/causal/causal/psychic"),
     ],
 )
 def test_an_unknown_name_is_refused_with_the_known_ones(pghc: Pghc, arguments: tuple[str, ...]) -> None:

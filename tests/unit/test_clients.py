@@ -427,6 +427,7 @@ def test_so_many_diagnostics_are_kept_and_no_more(tmp_path: Path, monkeypatch: p
     ("writer", "shares"),
     [
         ("causal", [("us", "causal"), ("eu", "causal"), ("ap", "causal")]),
+        ("causal+causal", [("us", "causal"), ("eu", "causal"), ("ap", "causal")]),
         ("causal/broadcast", [("us", "causal"), ("eu", "broadcast"), ("ap", "causal")]),
         ("causal+broadcast/locked", [("us", "causal"), ("us", "broadcast"), ("eu", "locked"), ("ap", "causal"),
                                      ("ap", "broadcast")]),
