@@ -5,8 +5,7 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=${here%/*}
 export PGHC_CACHE=${PGHC_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/pghc}
-PATH=$PATH:$PGHC_CACHE/node-image/bin # kind and kubectl, if they were built with the node image
-kind_version=v0.33.0
+PATH=$PATH:$PGHC_CACHE/node-image/bin # kind and kubectl, if they were built here
 
 user=$(id -un | tr '[:upper:]_.' '[:lower:]--' | tr -cd 'a-z0-9-')
 name=${PGHC_KIND:-pghc-$user} # one name per user keeps containers, networks and files apart
@@ -95,9 +94,9 @@ need_docker() {
 need_kind() {
   command -v kind >/dev/null || fail "kind is not installed" \
     "Get it: https://kind.sigs.k8s.io/docs/user/quick-start/#installation" \
-    "With Go: go install sigs.k8s.io/kind@$kind_version. Without a container registry: sudo cluster/node-image/build.sh builds it, too."
+    "With Go 1.26 or later, cluster/up.sh builds it."
 }
 need_kubectl() {
   command -v kubectl >/dev/null || fail "kubectl is not installed" "Get it: https://kubernetes.io/docs/tasks/tools/" \
-    "Without a container registry: sudo cluster/node-image/build.sh builds it, too."
+    "With Go 1.26 or later, cluster/up.sh builds it."
 }

@@ -133,6 +133,14 @@ choose_node_image() {
   node_image=$(cat "$work/built")
 }
 
+get_programs() { # if the build fails, it says why, and the error below says how else to get them
+  if ! { command -v kind && command -v kubectl; } >/dev/null && command -v go >/dev/null; then
+    step "kind or kubectl is not installed: building both with Go. This takes some minutes, once"
+    run timeout 3600 "$here/node-image/build.sh" --programs || true
+  fi
+  need_kind; need_kubectl
+}
+
 state() { # the state of the cluster's containers: none, running, stopped (at least one), paused or incomplete
   local all running
   mapfile -t all < <(nodes)
@@ -150,7 +158,7 @@ only_a_part() {
 create() {
   room
   choose_node_image
-  need_kind; need_kubectl
+  get_programs
   build_images
   pghc config "$work/topology.json" --name "$name" > "$work/kind.yaml"
   : > "$work/kind.log"
@@ -189,7 +197,7 @@ load_meanwhile() { # load images while Kubernetes starts. By then kind has confi
 }
 
 begin() { # begin STATE: an existing cluster, whose nodes run or were stopped by a reboot, by docker or by a fault
-  need_kind; need_kubectl
+  get_programs
   if [ "$1" = stopped ]; then
     local stopped; mapfile -t stopped < <(nodes --filter status=exited)
     step "starting ${stopped[*]}"

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Build a kind node image from Go modules and Debian packages, for a machine that reaches no container registry, and
 # kind and kubectl beside it. Prints the image's name. Needs root, a Docker engine, Go >= 1.26 and Debian's gcc.
-# 10 to 30 minutes on 2 cores the first time; nothing once the image exists. Build files: $PGHC_CACHE, outside the tree.
+# 10 to 30 minutes on 2 cores the first time; later only what is missing. Build files: $PGHC_CACHE, outside the tree.
+# With --programs, build only kind and kubectl. That needs Go and nothing else.
 . "$(dirname "$0")/../surroundings.sh"
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -39,20 +40,25 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
   done > "$log" || { tail -n 20 "$log" >&2; exit 1; }
 }
 
-binaries() { # Go's own cache knows what is up to date
-  local v flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false) # -w would drop the debugging data anyway
-  for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
-    flags+=" -X $v.gitVersion=$kubernetes -X $v.gitMajor=1 -X $v.gitMinor=34 -X $v.gitTreeState=clean"
-    flags+=" -X $v.gitCommit=$kubernetes -X $v.buildDate=2026-01-01T00:00:00Z"
-  done
-  module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose dependencies are locked here
-    (cd "$here/modules/$1" && compile "$1" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
-  }
-  export CGO_ENABLED=0 GOBIN=$bin GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
-  mkdir -p "$bin"
+# Go's own cache knows what is up to date
+export CGO_ENABLED=0 GOBIN=$bin GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
+flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false)   # -w would drop the debugging data anyway
+for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
+  flags+=" -X $v.gitVersion=$kubernetes -X $v.gitMajor=1 -X $v.gitMinor=34 -X $v.gitTreeState=clean"
+  flags+=" -X $v.gitCommit=$kubernetes -X $v.buildDate=2026-01-01T00:00:00Z"
+done
+module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose dependencies are locked here
+  (cd "$here/modules/$1" && compile "$1" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
+}
+
+programs() { # what the user runs
   compile kind go install -v "${quick[@]}" -ldflags "-s -w" sigs.k8s.io/kind@$kind
+  module kubernetes "" k8s.io/kubernetes/cmd/kubectl
+}
+
+binaries() { # what runs in a node
   module coredns "" .
-  module kubernetes "" k8s.io/kubernetes/cmd/{kubectl,kubeadm,kubelet,kube-proxy,kube-scheduler,kube-controller-manager,kube-apiserver}
+  module kubernetes "" k8s.io/kubernetes/cmd/{kubeadm,kubelet,kube-proxy,kube-scheduler,kube-controller-manager,kube-apiserver}
   module etcd etcd go.etcd.io/etcd/server/v3
   gcc -static -Os -o "$bin/pause" "$here/pause.c"
 }
@@ -108,7 +114,10 @@ node() { # kind's own node files, the kubelet, and those images unpacked into it
   docker rm --force "$container" >/dev/null; trap - EXIT
 }
 
-if ! have "$image" || ! [ -x "$bin/kind" ] || [ "${1:-}" = --again ]; then
-  tools; binaries; bases; images; node
-fi
+# Images belong to the engine, and programs to one user's cache, so each can be missing without the other
+mkdir -p "$bin"
+if [ "${1:-}" = --programs ]; then programs; exit; fi
+if ! have "$image" || [ "${1:-}" = --again ]; then tools; programs; binaries; bases; images; node; fi
+have debian:$debian-slim || { tools; bases; }
+[ -x "$bin/kind" ] && [ -x "$bin/kubectl" ] || programs
 echo "$image"

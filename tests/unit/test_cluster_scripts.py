@@ -25,6 +25,7 @@ TOOLS = (
     "awk",
     "bash",
     "cat",
+    "chmod",
     "cut",
     "date",
     "df",
@@ -111,7 +112,50 @@ def test_a_user_who_may_not_use_the_engine_is_told_the_group(machine: Machine) -
 
 def test_without_kind_it_says_how_to_get_it(machine: Machine) -> None:
     machine.has("docker", ENGINE)
-    refused(machine.up(), "kind is not installed", "go install")
+    refused(machine.up(), "kind is not installed", "https://kind.sigs.k8s.io")
+
+
+#: A Go that makes the programs it is asked for. Its kubectl finds a cluster that runs.
+GO = """case $1 in install) file=$GOBIN/kind ;; build) file=$GOBIN/kubectl ;; esac
+printf '#!/bin/sh\\necho some\\n' > "$file"; chmod +x "$file"
+"""
+
+
+def built(machine: Machine) -> set[str]:
+    return {file.name for file in machine.cache.glob("node-image/bin/*")}
+
+
+@pytest.mark.parametrize("nodes", ["", "x-control-plane x-worker x-worker2"], ids=["new", "existing"])
+@pytest.mark.parametrize("installed", ["kind", "kubectl"])
+def test_a_missing_program_is_built_although_the_images_are_there(machine: Machine, installed: str, nodes: str) -> None:
+    machine.has("docker", f'case "$*" in *paused*|*created*) ;; ps*) for node in {nodes}; do echo $node; done ;; esac')
+    machine.has(installed, "echo some")
+    machine.has("go", GO)
+    machine.has("id", "echo 1000")
+    done = machine.up("--name", "x")
+    assert built(machine) == {"kind", "kubectl"}
+    assert "is not installed" not in done.stderr
+
+
+def test_if_go_cannot_build_kind_it_says_why_and_how_else_to_get_it(machine: Machine) -> None:
+    machine.has("docker", ENGINE)
+    machine.has("go", "echo 'go: this version is too old' >&2; exit 1")
+    done = machine.up()
+    assert done.returncode == 2
+    assert "too old" in done.stderr
+    assert "https://kind.sigs.k8s.io" in done.stderr
+
+
+def test_beside_a_node_image_only_what_is_missing_is_built(machine: Machine, tmp_path: Path) -> None:
+    imported = tmp_path / "imported"
+    machine.has("docker", f'case "$*" in *inspect*debian*) exit 1 ;; import*) echo "$3" >> {imported} ;; esac')
+    machine.has("go", GO)
+    for program in ("mmdebstrap", "jq", "gcc"):
+        machine.has(program, "exit 0")
+    done = machine.run("node-image/build.sh")
+    assert done.returncode == 0, done
+    assert imported.read_text() == "debian:trixie-slim\n"
+    assert built(machine) == {"kind", "kubectl"}
 
 
 def test_too_little_memory_is_noticed_before_anything_is_made(machine: Machine) -> None:
