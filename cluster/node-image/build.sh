@@ -48,12 +48,12 @@ for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
   flags+=" -X $v.gitCommit=$kubernetes -X $v.buildDate=2026-01-01T00:00:00Z"
 done
 module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose dependencies are locked here
-  (cd "$here/modules/$1" && compile "$1" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
+  (cd "$here/modules/$1" && compile "${2:-$1}" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
 }
 
 programs() { # what the user runs
   compile kind go install -v "${quick[@]}" -ldflags "-s -w" sigs.k8s.io/kind@$kind
-  module kubernetes "" k8s.io/kubernetes/cmd/kubectl
+  module kubernetes kubectl k8s.io/kubernetes/cmd/kubectl
 }
 
 binaries() { # what runs in a node
