@@ -219,7 +219,8 @@ def start(backend: Backend) -> None:
     """`Backend.up` with a progress bar. If it is interrupted, it stops again what it started."""
     before = backend.status()
     interrupts.leaves("the cluster runs as before" if before.running else "the cluster is stopped")
-    made = not before.running and not Path(before.directory).exists()
+    # Only an embedded cluster is known to be new. Of a kind cluster, up.sh itself removes what is unfinished
+    new = backend.name == "embedded" and not before.running and not Path(before.directory).exists()
     try:
         with steps("starting the cluster") as progress:
             backend.up(progress)
@@ -228,7 +229,7 @@ def start(backend: Backend) -> None:
     except BaseException:
         if interrupts.code and not before.running:
             with interrupts.held(), bar("stopping the cluster"):
-                backend.down(purge=made)
+                backend.down(purge=new)
         raise
     interrupts.leaves("the cluster runs as before" if before.running else "the cluster runs: `pghc down` stops it")
 

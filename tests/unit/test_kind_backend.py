@@ -21,7 +21,7 @@ from unittest.mock import patch
 import pytest
 from waiting import eventually
 
-from pghc.cli import terminal
+from pghc.cli import interrupts, terminal
 from pghc.cluster import open_backend
 from pghc.cluster.kubernetes import clusters, programs
 from pghc.cluster.kubernetes import kind as backend
@@ -298,6 +298,19 @@ def test_an_interruption_ends_the_script_which_may_tidy_up(stage: Stage, monkeyp
         kind.down()
     assert (stage.directory / "tidied").exists()
     assert gone(stage.directory / "child")
+
+
+def test_an_interrupted_start_of_a_stopped_cluster_keeps_its_data(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stage.machines(dict.fromkeys(NAMES, "exited"))
+    kind = script(stage, monkeypatch, 'echo "$*" > FILES/asked')
+    stage._program("up.sh", "exit 130")
+    monkeypatch.setattr(interrupts, "code", 130)
+    monkeypatch.setattr(interrupts, "_raised", True)
+    with pytest.raises(ClusterError):
+        terminal.start(kind)
+    assert (stage.directory / "asked").read_text() == "--name x --stop\n"
 
 
 def test_a_script_ends_with_whoever_started_it_and_may_tidy_up(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
