@@ -169,6 +169,14 @@ def test_of_a_machine_that_is_lost_with_its_data_it_says_what_then_works(stage: 
     assert "docker unpause x-control-plane" in Kind("x").status().remedy
 
 
+def test_a_small_cluster_that_cannot_be_asked_has_lost_no_machine(stage: Stage) -> None:
+    stage.kubectl("exit 1")
+    stage.machines(dict.fromkeys(NAMES[:-1], "running"))
+    assert Kind("x").status().remedy == "`pghc up --backend kind` starts again what is missing."
+    stage.machines(dict.fromkeys(NAMES[1:], "running"))
+    assert Kind("x").status().remedy.startswith("x-control-plane is lost")
+
+
 def test_status_answers_in_five_seconds_when_kubernetes_does_not(hurried: Stage) -> None:
     hurried.kubectl("sleep 60; true")  # a kubectl that starts another program
     assert within_five_seconds(lambda: {node.state for node in Kind("x").status().nodes} == {"unreachable"})

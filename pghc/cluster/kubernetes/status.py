@@ -17,7 +17,7 @@ from pghc.cluster.mesh import is_forked
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkStatus
 from pghc.errors import ClusterError, NotRunning
-from pghc.topology import Node, Topology
+from pghc.topology import Node
 
 #: Seconds for one question, and for all of them. The last questions get what is left.
 GLANCE, LOOKING = 2.2, 4.6
@@ -38,8 +38,9 @@ def look(access: Access, patience: float = 1.0) -> Status:
     with ThreadPoolExecutor(32) as pool:
         try:
             return _look(access, machines, pool, lambda: min(glance, max(end - time.monotonic(), 0.1)))
-        except NotRunning as error:
-            return _unreachable(access, error.what, _remedy(access, access.expected(), machines))
+        except NotRunning as error:  # the topology is unknown, and a wrong guess would report a machine as lost
+            regions = sum("-worker" in name.removeprefix(access.cluster) for name in machines)
+            return _unreachable(access, error.what, _remedy(access, regions, machines))
 
 
 def _unreachable(access: Access, why: str, remedy: str) -> Status:
@@ -111,7 +112,7 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
     elif silent and silent <= starting and not _at_work(access):
         remedy = "Kubernetes restarts them by itself: ask again in some seconds."
     else:
-        remedy = _remedy(access, topology, machines, cordoned)
+        remedy = _remedy(access, len(topology.regions), machines, cordoned)
     return Status(
         "kind",
         access.cluster,
@@ -162,8 +163,8 @@ def _links(access: Access, region: str, seconds: float) -> list[LinkStatus]:
     return []
 
 
-def _remedy(access: Access, topology: Topology, machines: Mapping[str, str], cordoned: Collection[str] = ()) -> str:
-    gone = [name for name in machine_names(access.cluster, len(topology.regions)) if name not in machines]
+def _remedy(access: Access, regions: int, machines: Mapping[str, str], cordoned: Collection[str] = ()) -> str:
+    gone = [name for name in machine_names(access.cluster, regions) if name not in machines]
     paused = [name for name, state in machines.items() if state == "paused"]
     if _at_work(access):
         return "`cluster/up.sh` is at work on this cluster: ask again in a minute."
