@@ -75,6 +75,7 @@ mkdir "$cache/context/zookeeper/jars"
 context pghc
 wheels pghc
 cp -r "$cache/pghc" "$cache/context/pghc/packages"
+rm -rf "$cache"/context/pghc/packages/{bin,*.dist-info/RECORD} # they depend on the checkout's path, and so would the tag
 (cd "$root" && find pghc -name '*.py' -o -name '*.sql' -o -name '*.toml' | tar -c -T -) | tar -x -C "$cache/context/pghc/packages"
 
 for name in postgres zookeeper pghc; do build $name "$cache/context/$name"; done
