@@ -4,7 +4,6 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=${here%/*}
-export PGHC_CACHE=${PGHC_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/pghc}
 PATH=$PATH:$PGHC_CACHE/node-image/bin # kind and kubectl, if they were built here
 
 user=$(id -un | tr '[:upper:]_.' '[:lower:]--' | tr -cd 'a-z0-9-')
@@ -91,12 +90,7 @@ need_docker() {
       "Start Docker Desktop, or: sudo systemctl start docker" "Without systemd: sudo cluster/node-image/engine.sh start" ;;
   esac
 }
-need_kind() {
-  command -v kind >/dev/null || fail "kind is not installed" \
-    "Get it: https://kind.sigs.k8s.io/docs/user/quick-start/#installation" \
-    "With Go 1.26 or later, cluster/up.sh builds it."
-}
-need_kubectl() {
-  command -v kubectl >/dev/null || fail "kubectl is not installed" "Get it: https://kubernetes.io/docs/tasks/tools/" \
-    "With Go 1.26 or later, cluster/up.sh builds it."
+declare -A download=([kind]=https://kind.sigs.k8s.io/docs/user/quick-start/#installation [kubectl]=https://kubernetes.io/docs/tasks/tools/)
+need_program() { # need_program kind|kubectl
+  command -v "$1" >/dev/null || fail "$1 is not installed" "Get it: ${download[$1]}" "With Go 1.26 or later, cluster/up.sh builds it."
 }

@@ -6,5 +6,5 @@ use_cluster
 need_docker
 if [ "$(nodes | wc -l)" = 0 ]; then echo "There is no cluster $name: cluster/up.sh makes one."; exit 2; fi
 bounded 20 docker ps --all --filter "label=io.x-k8s.kind.cluster=$name" --format 'table {{.Names}}\t{{.Status}}'
-need_kubectl
+need_program kubectl
 cd "$root" && PGHC_KIND=$name exec .venv/bin/python -m pghc status --backend kind

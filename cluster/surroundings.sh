@@ -12,4 +12,6 @@ done
 for one in $(compgen -A function); do unset -f "$one"; done # exported ones go before programs
 unset one meant CDPATH
 export LC_ALL=C
+export PGHC_CACHE=${PGHC_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/pghc}
+[[ $PGHC_CACHE == /* ]] || PGHC_CACHE=$(pwd)/$PGHC_CACHE # the scripts change their directory
 umask 022 # what is copied into an image is read there by another user

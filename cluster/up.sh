@@ -9,7 +9,7 @@ Usage: cluster/up.sh [options]
   --replicas N        replicas per region (0 to 5)
   --topology FILE     regions and delays, as in pghc/topology.toml
   --node-image IMAGE  kind's node image; default: the stock image, or one built here if no registry answers
-  --name NAME         the cluster's name; default: pghc-USER
+  --name NAME         the cluster's name; default: PGHC_KIND, or else pghc-USER
   --keep              do not remove a cluster that could not be completed
 TEXT
 }
@@ -133,12 +133,17 @@ choose_node_image() {
   node_image=$(cat "$work/built")
 }
 
-get_programs() { # if the build fails, it says why, and the error below says how else to get them
-  if ! { command -v kind && command -v kubectl; } >/dev/null && command -v go >/dev/null; then
-    step "kind or kubectl is not installed: building both with Go. This takes some minutes, once"
-    run timeout 3600 "$here/node-image/build.sh" --programs || true
-  fi
-  need_kind; need_kubectl
+get_programs() {
+  local program
+  for program in kind kubectl; do
+    if ! command -v $program >/dev/null && command -v go >/dev/null; then
+      step "$program is not installed: building it with Go. This takes some minutes, once"
+      run timeout 3600 "$here/node-image/build.sh" --programs $program 2>&1 ||
+        fail "$program is not installed, and Go could not build it" "Go's messages are in $PGHC_CACHE/node-image/compile.log. It must be Go 1.26 or later." \
+          "Or install $program: ${download[$program]}"
+    fi
+    need_program $program
+  done
 }
 
 state() { # the state of the cluster's containers: none, running, stopped (at least one), paused or incomplete
@@ -331,7 +336,9 @@ wait_for_answers() {
 
 say_it_is_up() {
   step "the cluster $name is up${1:-}"
-  echo "        pghc status --backend kind; cluster/down.sh; for kubectl: export KUBECONFIG=$work/kubeconfig"
+  echo "        Look at it:   .venv/bin/pghc status --backend kind"
+  echo "        Remove it:    cluster/down.sh"
+  printf '        For kubectl:  export KUBECONFIG=%q\n' "$work/kubeconfig"
 }
 
 main() {

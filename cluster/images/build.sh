@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD root=$(cd ../.. && pwd)
 python=$root/.venv/bin/python
-cache=${PGHC_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/pghc}/images
+cache=$PGHC_CACHE/images
 export DOCKER_BUILDKIT=0
 
 say() { printf '  images: %s\n' "$*" >&2; }

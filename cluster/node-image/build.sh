@@ -2,11 +2,11 @@
 # Build a kind node image from Go modules and Debian packages, for a machine that reaches no container registry, and
 # kind and kubectl beside it. Prints the image's name. Needs root, a Docker engine, Go >= 1.26 and Debian's gcc.
 # 10 to 30 minutes on 2 cores the first time; later only what is missing. Build files: $PGHC_CACHE, outside the tree.
-# With --programs, build only kind and kubectl. That needs Go and nothing else.
+# `build.sh --programs kind kubectl` builds only the named programs. That needs Go and nothing else.
 . "$(dirname "$0")/../surroundings.sh"
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-cache=${PGHC_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/pghc}/node-image
+cache=$PGHC_CACHE/node-image
 bin=$cache/bin
 
 # Kubernetes 1.34 on purpose: from 1.35 on the kubelet refuses machines with cgroup v1. The others are what kubeadm 1.34 asks for.
@@ -14,7 +14,7 @@ kind=v0.33.0 kubernetes=v1.34.4 etcd=3.6.5-0 coredns=v1.12.1 pause=3.10 debian=t
 image=kindest/node:$kubernetes-source
 export DOCKER_BUILDKIT=0 # the engine that Debian packages has no BuildKit
 
-say() { printf '  node image: %s\n' "$*" >&2; }
+say() { printf '        %s\n' "$*" >&2; }
 build() { docker build --quiet --tag "$1" "$2" >/dev/null 2>"$cache/build.log" || { cat "$cache/build.log" >&2; exit 1; }; }
 have() { docker image inspect "$1" >/dev/null 2>&1; }
 
@@ -42,6 +42,7 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
 
 # Go's own cache knows what is up to date
 export CGO_ENABLED=0 GOBIN=$bin GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
+export GOTMPDIR=$cache/tmp # on the same file system, Go moves a program into place: an interruption leaves no half of one
 flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false)   # -w would drop the debugging data anyway
 for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
   flags+=" -X $v.gitVersion=$kubernetes -X $v.gitMajor=1 -X $v.gitMinor=34 -X $v.gitTreeState=clean"
@@ -51,12 +52,19 @@ module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose depe
   (cd "$here/modules/$1" && compile "${2:-$1}" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
 }
 
-programs() { # what the user runs
-  compile kind go install -v "${quick[@]}" -ldflags "-s -w" sigs.k8s.io/kind@$kind
-  module kubernetes kubectl k8s.io/kubernetes/cmd/kubectl
+programs() { # programs NAME...: kind, kubectl or both, unless the cache has them
+  local program
+  for program in "$@"; do
+    [ ! -x "$bin/$program" ] || continue
+    case $program in
+      kind) compile kind go install -v "${quick[@]}" -ldflags "-s -w" sigs.k8s.io/kind@$kind ;;
+      kubectl) module kubernetes kubectl k8s.io/kubernetes/cmd/kubectl ;;
+      *) echo "error: --programs builds kind and kubectl, not $program" >&2; exit 2 ;;
+    esac
+  done
 }
 
-binaries() { # what runs in a node
+binaries() { # the programs of a node
   module coredns "" .
   module kubernetes "" k8s.io/kubernetes/cmd/{kubeadm,kubelet,kube-proxy,kube-scheduler,kube-controller-manager,kube-apiserver}
   module etcd etcd go.etcd.io/etcd/server/v3
@@ -115,9 +123,12 @@ node() { # kind's own node files, the kubelet, and those images unpacked into it
 }
 
 # Images belong to the engine, and programs to one user's cache, so each can be missing without the other
-mkdir -p "$bin"
-if [ "${1:-}" = --programs ]; then programs; exit; fi
-if ! have "$image" || [ "${1:-}" = --again ]; then tools; programs; binaries; bases; images; node; fi
+mkdir -p "$bin" "$GOTMPDIR"
+if [ "${1:-}" = --programs ]; then programs "${@:2}"; exit; fi
+if ! have "$image" || [ "${1:-}" = --again ]; then
+  rm -f "$bin"/{kind,kubectl} # they may be of other versions
+  tools; programs kind kubectl; binaries; bases; images; node
+fi
+programs kind kubectl
 have debian:$debian-slim || { tools; bases; }
-[ -x "$bin/kind" ] && [ -x "$bin/kubectl" ] || programs
 echo "$image"

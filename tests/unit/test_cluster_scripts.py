@@ -22,13 +22,11 @@ from pghc.topology import load
 ROOT = Path(__file__).parents[2]
 CLUSTER = ROOT / "cluster"
 TOOLS = (
-    "awk",
     "bash",
     "cat",
     "chmod",
     "cut",
     "date",
-    "df",
     "dirname",
     "env",
     "grep",
@@ -57,6 +55,11 @@ class Machine:
         for tool in TOOLS:
             if found := shutil.which(tool):
                 (self.programs / tool).symlink_to(found)
+        self.has("df", "true")  # it reports no lack of space
+        self.has_memory(8000)
+
+    def has_memory(self, megabytes: int) -> None:
+        self.has("awk", f'case "$*" in *MemAvailable*) echo {megabytes};; *) exec {shutil.which("awk")} "$@";; esac')
 
     def has(self, program: str, script: str) -> None:
         file = self.programs / program
@@ -69,7 +72,8 @@ class Machine:
 
     def run(self, script: str, *arguments: str) -> subprocess.CompletedProcess[str]:
         command = [CLUSTER / script, *arguments]
-        return subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=WAIT, check=False)
+        where = {"env": self.environment | {"PGHC_CACHE": self.cache.name}, "cwd": self.cache.parent}  # relative
+        return subprocess.run(command, capture_output=True, text=True, timeout=WAIT, check=False, **where)
 
     @property
     def environment(self) -> dict[str, str]:
@@ -110,13 +114,16 @@ def test_a_user_who_may_not_use_the_engine_is_told_the_group(machine: Machine) -
     refused(machine.up(), "may not use it", "usermod")
 
 
-def test_without_kind_it_says_how_to_get_it(machine: Machine) -> None:
+@pytest.mark.parametrize(("installed", "missing"), [("kubectl", "kind"), ("kind", "kubectl")])
+def test_without_a_program_and_without_go_it_says_how_to_get_it(machine: Machine, installed: str, missing: str) -> None:
     machine.has("docker", ENGINE)
-    refused(machine.up(), "kind is not installed", "https://kind.sigs.k8s.io")
+    machine.has(installed, "exit 0")
+    refused(machine.up(), f"{missing} is not installed", "Get it: https://")
 
 
-#: A Go that makes the programs it is asked for. Its kubectl finds a cluster that runs.
-GO = """case $1 in install) file=$GOBIN/kind ;; build) file=$GOBIN/kubectl ;; esac
+#: A stand-in for Go that writes kind or kubectl. Like the real one, it refuses a relative GOBIN.
+GO = """[[ $GOBIN == /* && -d $GOTMPDIR ]] || exit 1
+case $1 in install) file=$GOBIN/kind ;; build) file=$GOBIN/kubectl ;; esac
 printf '#!/bin/sh\\necho some\\n' > "$file"; chmod +x "$file"
 """
 
@@ -126,29 +133,34 @@ def built(machine: Machine) -> set[str]:
 
 
 @pytest.mark.parametrize("nodes", ["", "x-control-plane x-worker x-worker2"], ids=["new", "existing"])
-@pytest.mark.parametrize("installed", ["kind", "kubectl"])
-def test_a_missing_program_is_built_although_the_images_are_there(machine: Machine, installed: str, nodes: str) -> None:
+@pytest.mark.parametrize(("installed", "missing"), [("kubectl", "kind"), ("kind", "kubectl")])
+def test_a_missing_program_is_built_once_although_the_images_are_there(
+    machine: Machine, installed: str, missing: str, nodes: str
+) -> None:
     machine.has("docker", f'case "$*" in *paused*|*created*) ;; ps*) for node in {nodes}; do echo $node; done ;; esac')
     machine.has(installed, "echo some")
     machine.has("go", GO)
     machine.has("id", "echo 1000")
     done = machine.up("--name", "x")
-    assert built(machine) == {"kind", "kubectl"}
+    assert f"{missing} is not installed: building it" in done.stdout
+    assert built(machine) == {missing}
     assert "is not installed" not in done.stderr
+    assert "building it" not in machine.up("--name", "x").stdout
 
 
 def test_if_go_cannot_build_kind_it_says_why_and_how_else_to_get_it(machine: Machine) -> None:
     machine.has("docker", ENGINE)
     machine.has("go", "echo 'go: this version is too old' >&2; exit 1")
     done = machine.up()
-    assert done.returncode == 2
-    assert "too old" in done.stderr
-    assert "https://kind.sigs.k8s.io" in done.stderr
+    refused(done, "Go could not build it", "https://kind.sigs.k8s.io")
+    assert "too old" in done.stdout
 
 
 def test_beside_a_node_image_only_what_is_missing_is_built(machine: Machine, tmp_path: Path) -> None:
     imported = tmp_path / "imported"
-    machine.has("docker", f'case "$*" in *inspect*debian*) exit 1 ;; import*) echo "$3" >> {imported} ;; esac')
+    machine.has(
+        "docker", f'case "$*" in *inspect*debian*) [ -e {imported} ] ;; import*) echo "$3" > {imported} ;; esac'
+    )
     machine.has("go", GO)
     for program in ("mmdebstrap", "jq", "gcc"):
         machine.has(program, "exit 0")
@@ -156,11 +168,24 @@ def test_beside_a_node_image_only_what_is_missing_is_built(machine: Machine, tmp
     assert done.returncode == 0, done
     assert imported.read_text() == "debian:trixie-slim\n"
     assert built(machine) == {"kind", "kubectl"}
+    assert machine.run("node-image/build.sh").stderr == ""
+
+
+@pytest.mark.parametrize(("docker", "arguments"), [("exit 1", ()), ("exit 0", ("--again",))])
+def test_a_new_node_image_gets_new_programs(machine: Machine, docker: str, arguments: tuple[str, ...]) -> None:
+    machine.has("docker", docker)
+    machine.has("go", GO)
+    for program in ("mmdebstrap", "jq", "gcc"):
+        machine.has(program, "exit 1")  # the build ends after Go's part
+    machine.run("node-image/build.sh", "--programs", "kubectl")
+    said = machine.run("node-image/build.sh", *arguments).stderr
+    assert "compiling kubectl" in said
+    assert "compiling etcd" in said
 
 
 def test_too_little_memory_is_noticed_before_anything_is_made(machine: Machine) -> None:
     machine.has("docker", ENGINE)
-    machine.has("awk", f'case "$*" in *MemAvailable*) echo 900;; *) exec {shutil.which("awk")} "$@";; esac')
+    machine.has_memory(900)
     refused(machine.up(), "900 MB of memory are free", "--regions 2")
 
 

@@ -31,9 +31,9 @@ BEFORE_BASH = ("BASH_ENV", "ENV", "SHELLOPTS", "BASHOPTS")
 
 
 def cache() -> Path:
-    """Where ``cluster/`` keeps what it makes; ``cluster/common.sh`` computes the same place."""
+    """Where ``cluster/`` keeps what it makes; ``cluster/surroundings.sh`` computes the same place."""
     if given := os.environ.get("PGHC_CACHE"):
-        return Path(given)
+        return Path(given).absolute()
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pghc"
 
 
