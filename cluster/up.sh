@@ -98,7 +98,11 @@ topology() {
   if [ "$1" = existing ]; then
     there=$(k get configmaps -A -l $label --field-selector metadata.name=topology -o jsonpath='{.items[0].data.topology\.json}' 2>/dev/null) || true
   fi
-  if [ "$there" ]; then printf %s "$there" > "$work/topology.json"; else cat "$work/asked.json" > "$work/topology.json"; fi
+  if [ "$there" ]; then
+    printf %s "$there" > "$work/topology.json"
+  elif [ "$1" = new ] || [ ${#asked[@]} -gt 0 ] || [ ! -s "$work/topology.json" ]; then # else that of an interrupted start stays
+    cat "$work/asked.json" > "$work/topology.json"
+  fi
   mapfile -t names < <(pghc names "$work/topology.json")
   if [ ${#asked[@]} -gt 0 ] && ! "$python" -c 'import json, sys; a, b = (json.load(open(f)) for f in sys.argv[1:]); sys.exit(a != b)' "$work/topology.json" "$work/asked.json"; then
     fail "the cluster $name has another topology (${names[*]})" "cluster/down.sh, then again; or --name for a second cluster."
@@ -338,7 +342,9 @@ say_it_is_up() {
   step "the cluster $name is up${1:-}"
   echo "        Look at it:   .venv/bin/pghc status --backend kind"
   echo "        Remove it:    cluster/down.sh"
-  printf '        For kubectl:  export KUBECONFIG=%q\n' "$work/kubeconfig"
+  local built=$PGHC_CACHE/node-image/bin path=''
+  [ "$(command -v kubectl)" != "$built/kubectl" ] || printf -v path ' PATH="$PATH":%q' "$built"
+  printf '        For kubectl:  export KUBECONFIG=%q%s\n' "$work/kubeconfig" "$path"
 }
 
 main() {

@@ -8,6 +8,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=$PGHC_CACHE/node-image
 bin=$cache/bin
+new=$cache/tmp/bin.$$ # Go writes here, so that an interruption leaves no half program in bin
 
 # Kubernetes 1.34 on purpose: from 1.35 on the kubelet refuses machines with cgroup v1. The others are what kubeadm 1.34 asks for.
 kind=v0.33.0 kubernetes=v1.34.4 etcd=3.6.5-0 coredns=v1.12.1 pause=3.10 debian=trixie
@@ -30,6 +31,7 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
   local what=$1 log=$cache/compile.log begin=$SECONDS next=60 line packages=0
   shift
   say "compiling $what"
+  rm -rf "$new"; mkdir -p "$new"
   "$@" 2>&1 | while read -r line; do
     echo "$line"
     case $line in go:*) ;; *) packages=$((packages + 1)) ;; esac
@@ -38,18 +40,19 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
       next=$((next + 60))
     fi
   done > "$log" || { tail -n 20 "$log" >&2; exit 1; }
+  mv "$new"/* "$bin"; rmdir "$new"
 }
 
 # Go's own cache knows what is up to date
-export CGO_ENABLED=0 GOBIN=$bin GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
-export GOTMPDIR=$cache/tmp # on the same file system, Go moves a program into place: an interruption leaves no half of one
+export CGO_ENABLED=0 GOBIN=$new GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
+export GOTMPDIR=$cache/tmp # what an interruption leaves is removed with the cache
 flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false)   # -w would drop the debugging data anyway
 for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
   flags+=" -X $v.gitVersion=$kubernetes -X $v.gitMajor=1 -X $v.gitMinor=34 -X $v.gitTreeState=clean"
   flags+=" -X $v.gitCommit=$kubernetes -X $v.buildDate=2026-01-01T00:00:00Z"
 done
 module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose dependencies are locked here
-  (cd "$here/modules/$1" && compile "${2:-$1}" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$bin/$2" "${@:3}")
+  (cd "$here/modules/$1" && compile "${2:-$1}" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$new/$2" "${@:3}")
 }
 
 programs() { # programs NAME...: kind, kubectl or both, unless the cache has them
@@ -123,7 +126,7 @@ node() { # kind's own node files, the kubelet, and those images unpacked into it
 }
 
 # Images belong to the engine, and programs to one user's cache, so each can be missing without the other
-mkdir -p "$bin" "$GOTMPDIR"
+mkdir -p "$bin"
 if [ "${1:-}" = --programs ]; then programs "${@:2}"; exit; fi
 if ! have "$image" || [ "${1:-}" = --again ]; then
   rm -f "$bin"/{kind,kubectl} # they may be of other versions

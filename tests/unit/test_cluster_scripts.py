@@ -37,6 +37,7 @@ TOOLS = (
     "paste",
     "ps",
     "rm",
+    "rmdir",
     "touch",
     "tee",
 )
@@ -150,10 +151,11 @@ def test_a_missing_program_is_built_once_although_the_images_are_there(
 
 def test_if_go_cannot_build_kind_it_says_why_and_how_else_to_get_it(machine: Machine) -> None:
     machine.has("docker", ENGINE)
-    machine.has("go", "echo 'go: this version is too old' >&2; exit 1")
+    machine.has("go", GO + "echo 'go: the disk is full' >&2; exit 1")
     done = machine.up()
     refused(done, "Go could not build it", "https://kind.sigs.k8s.io")
-    assert "too old" in done.stdout
+    assert "the disk is full" in done.stdout
+    assert not built(machine), "half a program would count as installed"
 
 
 def test_beside_a_node_image_only_what_is_missing_is_built(machine: Machine, tmp_path: Path) -> None:
@@ -202,6 +204,16 @@ def test_a_cluster_that_lacks_a_regions_node_is_to_be_removed(machine: Machine) 
     done = machine.up("--name", "x")
     refused(done, "are missing, with their data; left are: x-control-plane x-worker x-worker2", "cluster/down.sh")
     assert len(done.stderr.splitlines()) == 2
+
+
+def test_a_start_that_was_interrupted_continues_with_its_own_regions(machine: Machine) -> None:
+    machine.has(
+        "docker", 'case "$*" in *paused*|*created*) ;; ps*) printf "x-%s\\n" control-plane worker worker2 ;; esac'
+    )
+    machine.has("kind", "exit 0")
+    machine.has("kubectl", 'case "$*" in *"get nodes"*|*"get namespaces"*) echo some ;; esac')
+    for arguments in (("--regions", "2"), ()):
+        assert "the images could not be built" in machine.up("--name", "x", *arguments).stderr, "the next step"
 
 
 def test_paused_nodes_are_to_be_unpaused(machine: Machine) -> None:
