@@ -45,7 +45,7 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
 
 # Go's own cache knows what is up to date
 export CGO_ENABLED=0 GOBIN=$new GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
-export GOTMPDIR=$cache/tmp # what an interruption leaves is removed with the cache
+export GOTMPDIR=$cache/tmp # the files of an interrupted build stay inside the cache
 flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false)   # -w would drop the debugging data anyway
 for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
   flags+=" -X $v.gitVersion=$kubernetes -X $v.gitMajor=1 -X $v.gitMinor=34 -X $v.gitTreeState=clean"
