@@ -4,7 +4,8 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=${here%/*}
-PATH=$PATH:$PGHC_CACHE/node-image/bin # kind and kubectl, if they were built here
+built=$PGHC_CACHE/node-image/bin # kind and kubectl, if they were built here
+PATH=$PATH:$built
 
 user=$(id -un | tr '[:upper:]_.' '[:lower:]--' | tr -cd 'a-z0-9-')
 name=${PGHC_KIND:-pghc-$user} # one name per user keeps containers, networks and files apart

@@ -342,7 +342,7 @@ say_it_is_up() {
   step "the cluster $name is up${1:-}"
   echo "        Look at it:   .venv/bin/pghc status --backend kind"
   echo "        Remove it:    cluster/down.sh"
-  local built=$PGHC_CACHE/node-image/bin path=''
+  local path=''
   [ "$(command -v kubectl)" != "$built/kubectl" ] || printf -v path ' PATH="$PATH":%q' "$built"
   printf '        For kubectl:  export KUBECONFIG=%q%s\n' "$work/kubeconfig" "$path"
 }

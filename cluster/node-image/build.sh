@@ -43,7 +43,6 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
   mv "$new"/* "$bin"; rmdir "$new"
 }
 
-# Go's own cache knows what is up to date
 export CGO_ENABLED=0 GOBIN=$new GOGC=400 GOMEMLIMIT=1500MiB # the compiler collects garbage less often
 export GOTMPDIR=$cache/tmp # the files of an interrupted build stay inside the cache
 flags="-s -w" quick=(-trimpath -gcflags all=-dwarf=false)   # -w would drop the debugging data anyway
