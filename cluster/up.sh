@@ -100,7 +100,7 @@ topology() {
   fi
   if [ "$there" ]; then
     printf %s "$there" > "$work/topology.json"
-  elif [ "$1" = new ] || [ ${#asked[@]} -gt 0 ] || [ ! -s "$work/topology.json" ]; then # else that of an interrupted start stays
+  elif [ "$1" = new ] || [ ! -s "$work/topology.json" ]; then # else that of an interrupted start stays
     cat "$work/asked.json" > "$work/topology.json"
   fi
   mapfile -t names < <(pghc names "$work/topology.json")

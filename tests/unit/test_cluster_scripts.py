@@ -214,6 +214,7 @@ def test_a_start_that_was_interrupted_continues_with_its_own_regions(machine: Ma
     machine.has("kubectl", 'case "$*" in *"get nodes"*|*"get namespaces"*) echo some ;; esac')
     for arguments in (("--regions", "2"), ()):
         assert "the images could not be built" in machine.up("--name", "x", *arguments).stderr, "the next step"
+        assert "has another topology" in machine.up("--name", "x", "--regions", "3").stderr
 
 
 def test_paused_nodes_are_to_be_unpaused(machine: Machine) -> None:
