@@ -14,10 +14,10 @@ import time
 from collections.abc import AsyncIterator, Callable
 from importlib.resources import files
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 import uvicorn
-from fastapi import FastAPI, Request, Response
+from fastapi import FastAPI, Query, Request, Response
 from fastapi.concurrency import run_in_threadpool
 from fastapi.responses import JSONResponse, StreamingResponse
 from msgspec import DecodeError
@@ -28,7 +28,7 @@ from pghc.api.settings import NO_TELEMETRY
 from pghc.errors import BadInput, PghcError
 from pghc.live.show import PACE, Show
 
-#: Greatest size of an order in bytes; number of pages that may be open at once.
+#: Greatest size of an order in bytes; number of streams of /events that may be open at once.
 ORDER, PAGES = 2_000, 8
 
 STATIC = {
@@ -62,6 +62,17 @@ def create(show: Show, token: str, ending: Callable[[], bool] = lambda: False) -
 
     for path, (name, kind) in STATIC.items():
         app.get(path)(static(name, kind))
+
+    @app.get("/hello")
+    def hello() -> Response:
+        return Response(encode(show.view), media_type="application/json")
+
+    # The page polls. A browser opens six connections to one address, so six tabs with a stream each would block it.
+    @app.get("/news")
+    def news(after: Annotated[int, Query(ge=0)] = 0) -> Response:
+        last, found = show.stream.since(after)
+        body = b'{"now":%.1f,"last":%d,"events":[%b]}' % (1000 * time.time(), last, found)
+        return Response(body, media_type="application/json")
 
     @app.get("/events")
     async def events() -> Response:

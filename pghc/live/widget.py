@@ -33,9 +33,9 @@ class Watch(anywidget.AnyWidget):
         self._show = show
         self._ended = threading.Event()
         self._new = threading.Event()  # a new view needs all events
+        self._views = 0  # how many outputs show this widget
+        self._thread: threading.Thread | None = None
         self.on_msg(self._heard)
-        self._thread = threading.Thread(target=self._deliver, name="watch", daemon=True)
-        self._thread.start()
 
     def save(self, path: str | Path) -> Path:
         """Write a history of the last minutes. ``pghc check`` checks it, and ``pghc watch --replay`` plays it."""
@@ -45,22 +45,36 @@ class Watch(anywidget.AnyWidget):
     def close(self) -> None:
         if not self._ended.is_set():
             self._ended.set()
-            self._thread.join(timeout=2)
+            self._stop_delivering()
             self._show.close()
         super().close()
 
     def _heard(self, _widget: Any, order: Any, _buffers: Any) -> None:
         if order == {"do": "open"}:
+            self._views += 1
             self._new.set()
+            if self._thread is None:
+                self._thread = threading.Thread(target=self._deliver, name="watch", daemon=True)
+                self._thread.start()
+            return
+        if order == {"do": "leave"}:  # its output was cleared
+            self._views = max(self._views - 1, 0)
+            if not self._views:
+                self._stop_delivering()
             return
         try:
             self._show.do(order)
         except BadInput as error:
             self.send({"error": str(error)})
 
+    def _stop_delivering(self) -> None:
+        if thread := self._thread:
+            self._thread = None
+            thread.join(timeout=2)
+
     def _deliver(self) -> None:
         number: int | None = None
-        while not self._ended.wait(PACE):
+        while not self._ended.wait(PACE) and self._thread is threading.current_thread():
             if self._new.is_set():
                 self._new.clear()
                 number = 0

@@ -253,6 +253,17 @@ def test_the_page_asks_no_other_host_and_says_when_its_server_has_ended(chromium
     assert all(url.startswith((address.partition("#")[0], "data:")) for url in asked)
 
 
+def test_orders_are_answered_with_more_tabs_than_a_browser_has_connections(chromium: Browser) -> None:
+    order = """() => fetch("do", {method: "POST", body: "{}", signal: AbortSignal.timeout(60000),
+        headers: {authorization: `Bearer ${location.hash.slice(1)}`}}).then((answer) => answer.status)"""
+    with serving(show.replay(RECORDED)) as address, chromium.new_context(reduced_motion="reduce") as context:
+        for _ in range(7):
+            tab = context.new_page()
+            tab.goto(address)
+            expect(tab.locator(".card")).to_have_count(3)
+        assert tab.evaluate(order) == 400  # a recording takes no orders
+
+
 # Recordings
 
 

@@ -7,6 +7,7 @@ import json
 import re
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -18,6 +19,7 @@ from nbclient import NotebookClient
 from playwright.sync_api import Browser, expect
 from waiting import eventually
 
+from pghc import Lab
 from pghc.cluster.local.embedded import Embedded
 from pghc.verify.checker import check
 from pghc.verify.history import read
@@ -46,6 +48,30 @@ def test_the_widget_sees_a_run_of_its_notebook_and_saves_what_the_checker_judges
     [live] = [line["live"] for line in lines if "live" in line]
     kinds = {event["k"] for event in live["events"]}
     assert kinds >= {"row", "at", "up", "link", "verdict"}
+
+
+def test_widgets_share_the_threads_that_read_the_servers_until_the_last_is_closed(
+    cluster: Embedded, tmp_path: Path
+) -> None:
+    before = set(threading.enumerate())
+
+    def readers() -> set[threading.Thread]:
+        return {thread for thread in set(threading.enumerate()) - before if thread.name in ("live", "watch")}
+
+    first = Lab(cluster).watch()
+    of_one = readers()
+    *others, last = (Lab(Embedded(cluster.directory)).watch() for _ in range(3))
+    assert of_one
+    assert readers() == of_one
+    last._heard(last, {"do": "open"}, [])
+    assert len(readers()) == len(of_one) + 1
+    last._heard(last, {"do": "leave"}, [])
+    for widget in (first, first, *others):
+        widget.close()
+    assert readers() == of_one
+    assert last.save(tmp_path / "seen.jsonl").stat().st_size
+    last.close()
+    assert eventually(lambda: not readers(), 60)
 
 
 @pytest.fixture

@@ -777,28 +777,15 @@ async function page(root) {
   };
   // Keys also work while nothing has the focus. In a notebook they belong to the notebook
   document.addEventListener("keydown", (event) => { if (event.target === document.body) view?.key(event); });
-  for (;;) {
-    const answer = await fetch("events", { headers: { authorization } }).catch(() => null);
-    if (answer && !answer.ok) return say((await answer.json()).error);
-    if (answer) {
-      view?.close();
-      view = null;
-      const lines = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-      let rest = "";
-      for (;;) {
-        const { value, done } = await lines.read().catch(() => ({ done: true }));
-        if (done) break;
-        const parts = (rest + value).split("\n\n");
-        rest = parts.pop();
-        for (const part of parts) {
-          const data = JSON.parse(part.slice(part.indexOf("data: ") + 6));
-          if (part.startsWith("event: hello")) { view = new View(root, data, send, save); globalThis.pghc = view; }
-          else view.feed(data);
-        }
-      }
-      view?.end("`pghc watch` has ended. Start it again to continue.");
-    }
-    await new Promise((wake) => setTimeout(wake, 2000));
+  for (let last = 0; ; ) {
+    const answer = await fetch(view ? `news?after=${last}` : "hello", { headers: { authorization } }).catch(() => null);
+    const data = await answer?.json().catch(() => null);
+    if (!data) return view ? view.end("`pghc watch` has ended. Start it again to continue.") : say("`pghc watch` does not answer.");
+    if (!answer.ok) return say(data.error);
+    if (!view) { view = globalThis.pghc = new View(root, data, send, save); continue; }
+    view.feed(data);
+    last = data.last;
+    await new Promise((wake) => setTimeout(wake, document.hidden ? 1000 : 150));
   }
 }
 
@@ -814,7 +801,7 @@ function render({ model, el }) {
   };
   model.on("msg:custom", hear);
   model.send({ do: "open" });
-  return () => { model.off("msg:custom", hear); view.close(); };
+  return () => { model.off("msg:custom", hear); model.send({ do: "leave" }); view.close(); };
 }
 
 export default { render };
