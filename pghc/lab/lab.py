@@ -99,10 +99,10 @@ class Lab:
 
     def watch(self) -> Watch:
         """The page of ``pghc watch`` as a widget: the running regions, with buttons for faults."""
-        from pghc.live import show
+        from pghc.live.sharing import share
         from pghc.live.widget import Watch
 
-        return Watch(show.watch(self.backend))
+        return Watch(share(self.backend))
 
     # The cluster
 
