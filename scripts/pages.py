@@ -10,6 +10,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -145,14 +146,29 @@ def broken(site: Path) -> list[str]:
     return found
 
 
+def publish(built: Path, site: Path) -> None:
+    """Replace the files of the last build in ``site``. Others stay, such as the .git of a branch for the pages."""
+    listed = site / ".built"
+    for name in listed.read_text().splitlines() if listed.exists() else ():
+        (site / name).unlink(missing_ok=True)
+    site.mkdir(parents=True, exist_ok=True)
+    listed.write_text("".join(f"{path.relative_to(built)}\n" for path in built.rglob("*") if path.is_file()))
+    for path in sorted(built.rglob("*")):
+        if path.is_dir():
+            (site / path.relative_to(built)).mkdir(exist_ok=True)
+        else:
+            shutil.copyfile(path, site / path.relative_to(built))
+
+
 def main() -> int:
     gather()
     terms = ",".join(term for word in words(word_table()) for term in word.terms)
-    shutil.rmtree(SITE, ignore_errors=True)
     command = [sys.executable, "-m", "sphinx", "--builder", "html", "--conf-dir", str(DOCS), "-D", f"terms={terms}"]
     command += ["--fail-on-warning", "--keep-going", "--quiet", "--doctree-dir", str(DOCS / "_build/doctrees")]
-    if code := subprocess.run([*command, str(GATHERED), str(SITE)], check=False).returncode:
-        return code
+    with tempfile.TemporaryDirectory(prefix="pghc-site-") as built:
+        if code := subprocess.run([*command, str(GATHERED), built], check=False).returncode:
+            return code
+        publish(Path(built), SITE)
     wrong = broken(SITE)
     sys.stdout.writelines(f"{each}\n" for each in wrong)
     if not wrong:

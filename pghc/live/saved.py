@@ -6,6 +6,7 @@ too. It says when clients sent and received something, and which entries each re
 
 from __future__ import annotations
 
+import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -32,21 +33,33 @@ APART = 100
 
 
 def save(backend: Backend, stream: Stream, run: Path | None, path: Path) -> None:
-    """Write ``stream`` to ``path``, together with the history of ``run`` or, without a run, the present chains."""
+    """Write ``stream`` to ``path``, together with the history of ``run`` or, without a run, the present chains.
+
+    Raises `BadInput` if ``path`` holds anything but a history. It is opened only when all content is known.
+    """
+    _check_replaceable(path)
     if run is None:
-        with Recorder(path) as recorder:
-            _record(backend, recorder)
-    elif run != path:
-        with open_file(path, "wb") as out:
-            out.writelines(line if line.endswith(b"\n") else line + b"\n" for _, line in history.lines(run))
+        with tempfile.TemporaryDirectory(prefix="pghc-live-") as place:
+            with Recorder(chains := Path(place) / "chains.jsonl") as recorder:
+                _record(backend, recorder)
+            *kept, last = (line for _, line in history.lines(chains))
+    else:
+        *kept, last = (line for _, line in history.lines(run))
     _, events = stream.since(0)
     view = {"hello": hello(backend) | {"sayings": {}}, "saved": time.strftime("%Y-%m-%d %H:%M:%S")}
     live = b'{"view":' + encode(view) + b',"events":[' + events + b"]}"
-    kept = [line for _, line in history.lines(path)]
-    last = kept.pop().rstrip()
     with open_file(path, "wb") as out:
-        out.writelines(kept)
-        out.write(last[:-1] + b"," + KEY + live + b"}\n")
+        out.writelines(line if line.endswith(b"\n") else line + b"\n" for line in kept)
+        out.write(last.rstrip()[:-1] + b"," + KEY + live + b"}\n")
+
+
+def _check_replaceable(path: Path) -> None:
+    if path.is_file():
+        try:
+            next(history.read(path), None)
+        except BadInput as error:
+            what = f"{path} exists and is not a history, so nothing was written"
+            raise BadInput(what, "Choose another name, or delete that file first.") from error
 
 
 def _record(backend: Backend, recorder: Recorder) -> None:

@@ -19,6 +19,8 @@ from pghc.verify.verdict import Verdict
 
 #: How many histories are kept of runs whose caller has not named a file.
 HISTORIES = 50
+#: The names that `new_history` gives. A file that the user has renamed or put there is kept.
+_OUR_NAMES = f"{'[0-9]' * 8}-{'[0-9]' * 6}-{'?' * 8}.jsonl"
 
 
 @dataclass
@@ -72,7 +74,7 @@ class Run:
 def new_history() -> Path:
     """A new file for a history. Only the newest `HISTORIES` of these files are kept."""
     directory = own_place("runs")
-    for old in sorted(directory.glob("*.jsonl"))[: 1 - HISTORIES]:  # the names begin with the time
+    for old in sorted(directory.glob(_OUR_NAMES))[: 1 - HISTORIES]:  # the names begin with the time
         old.unlink(missing_ok=True)
     handle, name = tempfile.mkstemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), suffix=".jsonl", dir=directory)
     os.close(handle)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from uuid import UUID
@@ -13,13 +14,15 @@ from hypothesis import strategies as st
 from uuid_utils import uuid7
 
 from pghc.chain import Row, extend
-from pghc.errors import BadInput
+from pghc.cluster.local.embedded import Embedded
+from pghc.errors import BadInput, NotRunning
 from pghc.live.evidence import Evidence
 from pghc.live.observer import taken_at
-from pghc.live.saved import load_saved
+from pghc.live.saved import load_saved, save
 from pghc.live.stream import Event, Stream
 from pghc.verify.checker import check
 from pghc.verify.history import Recorder, read
+from pghc.workload import results
 
 REGIONS = ("us-east", "eu-west", "ap-south")
 CHAIN = list(extend(None, ["us-east-primary", "eu-west-primary"] * 40))
@@ -221,6 +224,35 @@ def test_who_takes_the_writes_of_a_region_is_the_node_that_answers_and_its_rows_
 def test_lines_that_are_not_in_the_order_of_their_times_are_played_from_the_first_time(tmp_path: Path) -> None:
     events = recorded(tmp_path / "h.jsonl", *append(CHAIN[1], 500), *append(CHAIN[0], 0))
     assert sorted(event["t"] for event in events if event["k"] == "row") == [50, 550]
+
+
+def test_saving_replaces_a_history_but_no_other_file(tmp_path: Path) -> None:
+    backend = Embedded(tmp_path / "none")
+    run = history(tmp_path / "run.jsonl")
+    (notes := tmp_path / "notes.txt").write_text("my notes\n")
+    with pytest.raises(BadInput, match="is not a history, so nothing was written"):
+        save(backend, Stream(), run, notes)
+    assert notes.read_text() == "my notes\n"
+    save(backend, Stream(), run, older := history(tmp_path / "older.jsonl"))
+    assert "saved" in json.loads(older.read_text().splitlines()[-1])["live"]["view"]
+
+
+def test_a_save_that_fails_leaves_the_older_file_whole(tmp_path: Path) -> None:
+    before = (older := history(tmp_path / "older.jsonl")).read_bytes()
+    with pytest.raises(NotRunning):
+        save(Embedded(tmp_path / "none"), Stream(), None, older)
+    assert older.read_bytes() == before
+
+
+def test_old_histories_of_runs_are_deleted_but_no_file_that_the_user_put_beside_them(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    (mine := results.own_place("runs") / "1-keep.jsonl").touch()
+    for _ in range(results.HISTORIES + 5):
+        results.new_history()
+    assert mine.exists()
+    assert len(list(mine.parent.iterdir())) == results.HISTORIES + 1
 
 
 def test_a_file_in_which_nothing_is_is_refused(tmp_path: Path) -> None:

@@ -101,6 +101,16 @@ def test_a_file_beside_the_site_is_no_part_of_it(tmp_path: Path) -> None:
     ]
 
 
+def test_a_build_replaces_the_pages_of_the_last_one_and_keeps_other_files(tmp_path: Path) -> None:
+    for name in ("first", "second", "site"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "site/CNAME").write_text("mine")
+    pages.publish(site(tmp_path / "first", index="old", gone="old"), tmp_path / "site")
+    pages.publish(site(tmp_path / "second", index="new"), tmp_path / "site")
+    found = {path.name: path.read_text() for path in (tmp_path / "site").glob("[!.]*")}
+    assert found == {"CNAME": "mine", "index.html": "new"}
+
+
 # Recordings
 
 
