@@ -1,7 +1,8 @@
 """What a version of PGHC offers to programs, scripts and HTTP clients, as JSON.
 
-``python interfaces.py TREE`` lists everything that the checkout in ``TREE`` offers. ``python interfaces.py TREE FILE``
-says what ``TREE`` makes of the names and commands that are listed in ``FILE``. Set ``PYTHONPATH`` to the same tree.
+``python interfaces.py TREE offers PREFIX...`` lists everything that the checkout in ``TREE`` offers, with the modules
+whose names have these prefixes. ``python interfaces.py TREE keeps FILE`` says what ``TREE`` makes of the names and
+commands that are listed in ``FILE``. Set ``PYTHONPATH`` to the same tree.
 """
 
 from __future__ import annotations
@@ -25,9 +26,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-#: Programs may import these modules, and all modules in the last two.
-CORE = ("errors", "chain", "topology", "zookeeper", "terms", "mutex", "sequencer", "store", "writers", "verify")
-
+from IPython.core.inputtransformer2 import TransformerManager
 
 # Python
 
@@ -135,7 +134,7 @@ def defined(module: ModuleType) -> list[str]:
     return sorted(filter(public, {*names}))
 
 
-def offered() -> list[str]:
+def offered(prefixes: tuple[str, ...]) -> list[str]:
     """The names that programs may import: "module:name", or "module:name.attribute" of an exported module."""
     package = import_module("pghc")
     names = []
@@ -143,10 +142,9 @@ def offered() -> list[str]:
         exported = getattr(package, name)
         below = [f"{name}.{each}" for each in defined(exported)] if isinstance(exported, ModuleType) else [name]
         names += [f"pghc:{each}" for each in below]
-    for top in CORE:
-        module = import_module(f"pghc.{top}")
-        inside = [each.name for each in pkgutil.iter_modules(getattr(module, "__path__", []), f"pghc.{top}.")]
-        names += [f"{each}:{name}" for each in [module.__name__, *inside] for name in defined(import_module(each))]
+    for module in pkgutil.walk_packages(package.__path__, "pghc."):
+        if module.name.startswith(prefixes) and not module.name.endswith("__main__"):
+            names += [f"{module.name}:{name}" for name in defined(import_module(module.name))]
     return names
 
 
@@ -175,7 +173,7 @@ def used(tree: Path) -> list[str]:
         codes += re.findall(r"^```python\n(.*?)^```", path.read_text(), re.MULTILINE | re.DOTALL)
     modules, shown = dict[str, str](), set[str]()
     for code in codes:
-        for node in ast.walk(ast.parse(re.sub(r"^[%!].*$", "", code, flags=re.MULTILINE))):
+        for node in ast.walk(ast.parse(TransformerManager().transform_cell(code))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").partition(".")[0] == "pghc":
                 modules |= {name.name: node.module or "" for name in node.names}
             elif isinstance(node, ast.Call) and ast.unparse(node.func) == "show_source":
@@ -312,9 +310,9 @@ def variables(tree: Path) -> list[str]:
     return sorted({name for text in texts for name in re.findall(r"\bPGHC_[A-Z_]+[A-Z]\b", text)} - {"PGHC_API"})
 
 
-def offers(tree: Path) -> dict[str, Any]:
+def offers(tree: Path, prefixes: tuple[str, ...]) -> dict[str, Any]:
     """Everything that the version in ``tree`` offers."""
-    names = sorted({*offered(), *used(tree)})
+    names = sorted({*offered(prefixes), *used(tree)})
     return {
         **python(names),
         "options": options(),
@@ -348,6 +346,8 @@ def text(found: dict[str, Any]) -> str:
 
 if __name__ == "__main__":
     where = Path(sys.argv[1])
-    known = json.loads(Path(sys.argv[2]).read_text()) if sys.argv[2:] else None
-    answer = text(keeps(where, known) if known else offers(where))
-    sys.stdout.write(answer)
+    if sys.argv[2] == "keeps":
+        answer = keeps(where, json.loads(Path(sys.argv[3]).read_text()))
+    else:
+        answer = offers(where, tuple(sys.argv[3:]))
+    sys.stdout.write(text(answer))

@@ -1,4 +1,4 @@
-"""The released version whose programs, lessons and data must keep working, as files."""
+"""The released versions whose programs, lessons and data must keep working, as files."""
 
 from __future__ import annotations
 
@@ -13,8 +13,30 @@ from typing import Any
 import pytest
 
 ROOT = Path(__file__).parents[2]
-RELEASED = "0808f06"
-LIST = Path(__file__).with_name("released.json")
+#: Each released commit, and the prefixes of the modules whose public names it promises.
+RELEASES = {
+    "2fb4eb7": ["pghc."],
+    "0808f06": [
+        f"pghc.{name}"
+        for name in (
+            "errors",
+            "chain",
+            "topology",
+            "zookeeper",
+            "terms",
+            "mutex",
+            "sequencer",
+            "store",
+            "writers",
+            "verify",
+        )
+    ],
+}
+
+
+def list_of(commit: str) -> Path:
+    """The file that lists what a released version offers."""
+    return Path(__file__).with_name(f"{commit}.json")
 
 
 def unpack(commit: str, target: Path) -> Path:
@@ -46,7 +68,7 @@ def pghc(tree: Path, directory: Path, *arguments: str, code: int | None = 0, **m
 
 def ask(tree: Path, *arguments: str) -> dict[str, Any]:
     """What `interfaces` says of the version in ``tree``."""
-    command = [sys.executable, "-P", str(LIST.with_name("interfaces.py")), str(tree), *arguments]
+    command = [sys.executable, "-P", str(Path(__file__).with_name("interfaces.py")), str(tree), *arguments]
     done = subprocess.run(command, env=environment(tree), capture_output=True, text=True, timeout=240, check=False)
     assert done.returncode == 0, done.stderr
     found: dict[str, Any] = json.loads(done.stdout)
@@ -56,5 +78,6 @@ def ask(tree: Path, *arguments: str) -> dict[str, Any]:
 if __name__ == "__main__":
     from interfaces import text
 
-    with tempfile.TemporaryDirectory() as directory:
-        LIST.write_text(text(ask(unpack(RELEASED, Path(directory)))))
+    for commit, prefixes in RELEASES.items():
+        with tempfile.TemporaryDirectory() as directory:
+            list_of(commit).write_text(text(ask(unpack(commit, Path(directory)), "offers", *prefixes)))

@@ -1,4 +1,4 @@
-"""Clusters, histories, recordings and writers of the released version are used by today's as they are."""
+"""Clusters, histories, recordings and writers of the released versions are used by today's as they are."""
 
 from __future__ import annotations
 
@@ -76,7 +76,8 @@ def test_histories_get_the_same_verdict(old: dict[str, Any], released: Path) -> 
     said = json.loads(pghc(ROOT, released, "check", str(old["directory"] / "history.jsonl.gz"), "--json"))
     assert said["valid"] is old["verdict"]["valid"] is True
     assert said["checked"] == old["verdict"]["checked"]
-    pghc(ROOT, released, "check", str(released / "docs/recordings/naive.jsonl.gz"), code=1)
+    for recording in (released / "docs/recordings").glob("*.jsonl.gz"):
+        pghc(ROOT, released, "check", str(recording), code=1 if recording.name.startswith("naive") else 0)
 
 
 def test_recordings_can_be_played(old: dict[str, Any]) -> None:

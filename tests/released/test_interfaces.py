@@ -1,6 +1,6 @@
-"""Programs, scripts and HTTP clients that were written for the released version find what they use.
+"""Programs, scripts and HTTP clients that were written for a released version find what they use.
 
-``released.json`` lists it; ``python tests/released/release.py`` makes the list again, from the released code.
+``COMMIT.json`` lists it. ``python tests/released/release.py`` makes the lists again, from the released code.
 """
 
 from __future__ import annotations
@@ -13,25 +13,30 @@ from typing import Any
 
 import pytest
 from interfaces import operations
-from release import LIST, ROOT, ask
+from release import RELEASES, ROOT, ask, list_of
 
 from pghc.api.settings import Settings
 from pghc.cluster.local.embedded import Embedded
 
-KNOWN: dict[str, Any] = json.loads(LIST.read_text())
+KNOWN: dict[str, Any] = {commit: json.loads(list_of(commit).read_text()) for commit in RELEASES}
 
 #: Kinds of parameters, as `inspect` numbers them.
 BY_PLACE, EITHER, REST, BY_NAME, OPTIONS = range(5)
 
 
 @pytest.fixture(scope="module")
-def today() -> dict[str, Any]:
-    return ask(ROOT, str(LIST))
+def known(commit: str) -> dict[str, Any]:
+    return KNOWN[commit]
+
+
+@pytest.fixture(scope="module")
+def today(commit: str) -> dict[str, Any]:
+    return ask(ROOT, "keeps", str(list_of(commit)))
 
 
 @pytest.mark.slow  # it changes with the list alone
-def test_the_list_is_that_of_the_released_code(released: Path) -> None:
-    assert ask(released) == KNOWN
+def test_the_list_is_that_of_the_released_code(commit: str, released: Path, known: dict[str, Any]) -> None:
+    assert ask(released, "offers", *RELEASES[commit]) == known
 
 
 # Python
@@ -40,8 +45,10 @@ def test_the_list_is_that_of_the_released_code(released: Path) -> None:
 class Comparison:
     """What a released name offered and today's does not."""
 
-    def __init__(self, today: dict[str, Any]) -> None:
-        self.today, self.seen = today, set[tuple[str, str]]()
+    def __init__(self, known: dict[str, Any], today: dict[str, Any]) -> None:
+        self.known = known
+        self.today = today
+        self.seen = set[tuple[str, str]]()
 
     def lacks(self, where: str, old: Any, new: Any) -> Iterator[str]:
         if isinstance(new, str):
@@ -64,7 +71,7 @@ class Comparison:
         if (old, new) in self.seen:
             return
         self.seen.add((old, new))
-        before, now = KNOWN["types"][old], self.today["types"][new]
+        before, now = self.known["types"][old], self.today["types"][new]
         yield from self.lacks(f"{where}()", before["call"], now["call"])
         for name, member in before["members"].items():
             if name in now["members"]:
@@ -78,7 +85,7 @@ class Comparison:
             name = each.partition(":")[2]
             if same := [other for other in new if other.partition(":")[2] == name]:
                 yield from self._class(f"{where} -> {name}", each, same[0])
-            elif not any(not [*Comparison(self.today)._class(where, each, other)] for other in new):
+            elif not any(not [*Comparison(self.known, self.today)._class(where, each, other)] for other in new):
                 yield f"{where}: gave {name}, gives {new}"
 
     def _call(self, where: str, old: list[Any], new: list[Any]) -> Iterator[str]:
@@ -104,9 +111,10 @@ class Comparison:
                 yield f"{where}: needs {name!r}"
 
 
-def test_every_released_name_can_be_imported_and_used_as_before(today: dict[str, Any]) -> None:
-    compare, names = Comparison(today), today["names"]
-    lacking = [fault for name, old in KNOWN["names"].items() for fault in compare.lacks(name, old, names[name])]
+def test_every_released_name_can_be_imported_and_used_as_before(known: dict[str, Any], today: dict[str, Any]) -> None:
+    compare = Comparison(known, today)
+    names = today["names"]
+    lacking = [fault for name, old in known["names"].items() for fault in compare.lacks(name, old, names[name])]
     assert not lacking, "\n".join(["Released programs use these:", *lacking])
 
 
@@ -117,15 +125,16 @@ def test_every_released_option_is_accepted(today: dict[str, Any]) -> None:
     assert today["refused"] == {}
 
 
-@pytest.mark.parametrize("command", KNOWN["exit_codes"])
-def test_a_command_without_a_cluster_ends_as_before(command: str, today: dict[str, Any]) -> None:
-    assert today["exit_codes"][command] == KNOWN["exit_codes"][command]
+def test_commands_without_a_cluster_end_as_before(known: dict[str, Any], today: dict[str, Any]) -> None:
+    assert today["exit_codes"] == known["exit_codes"]
 
 
 # HTTP and the environment
 
 
-def test_every_released_request_is_answered_with_the_same_fields(running_cluster: Embedded) -> None:
+def test_every_released_request_is_answered_with_the_same_fields(
+    known: dict[str, Any], running_cluster: Embedded
+) -> None:
     view = running_cluster.view("us-east")
     base = f"http://{view.addresses[view.topology.region('us-east').api]}"
 
@@ -135,7 +144,7 @@ def test_every_released_request_is_answered_with_the_same_fields(running_cluster
             return content
 
     now = operations(json.loads(get("/openapi.json")))
-    for name, old in KNOWN["routes"].items():
+    for name, old in known["routes"].items():
         assert name in now
         for part, values in old.items():
             assert {*values} <= {*now[name][part]}, f"{name}: {part}"
@@ -153,11 +162,12 @@ API = {
 }
 
 
-@pytest.mark.parametrize("name", KNOWN["variables"])
-def test_a_released_environment_variable_is_read(name: str, today: dict[str, Any], tmp_path: Path) -> None:
-    if name not in API:
-        assert name in today["variables"]
-        return
+def test_every_released_environment_variable_is_read(known: dict[str, Any], today: dict[str, Any]) -> None:
+    assert {*known["variables"]} <= {*today["variables"], *API}
+
+
+@pytest.mark.parametrize("name", API)
+def test_a_released_variable_of_the_api_changes_its_settings(name: str, tmp_path: Path) -> None:
     (tmp_path / "token").write_text("a-token-for-this-test\n")
     value = str(tmp_path / "token") if API[name] == "token" else API[name]
     assert Settings.from_environment({name: value}) != Settings.from_environment({})
