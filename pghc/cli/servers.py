@@ -50,6 +50,8 @@ def put_status(cluster: Backend, json: bool) -> int:
         for link in now.links:
             if link.state != "open" or link.delay_ms != link.nominal_ms:
                 terminal.say(f"link {link.source} → {link.target}: {link.state}, {link.delay_ms:g} ms one way")
+        for gateway, why in now.silent_gateways.items():
+            terminal.say(f"{gateway} carries no traffic between the regions: {why}", style="yellow")
         started = f", started in {now.up_seconds:.1f} s" if now.up_seconds is not None else ""
         memory = f": {now.memory / 1e6:.0f} MB" if now.memory else ""
         terminal.say(f"{now.backend} cluster in {now.directory}{memory}{started}")
@@ -60,7 +62,7 @@ def put_status(cluster: Backend, json: bool) -> int:
             terminal.say(f"{forked} The next run begins a new chain.", style="yellow")
         if any(link.state != "open" for link in now.links):
             terminal.say(terminal.aimed("Not every link is open. `pghc up` restores the links."), style="yellow")
-        if not all(node.accessible for node in now.nodes):
+        if now.silent_gateways or not all(node.accessible for node in now.nodes):
             terminal.say(f"Not everything answers. {terminal.aimed(now.remedy)}", style="yellow")
     else:
         terminal.say(terminal.aimed(f"No {now.backend} cluster runs in {now.directory}. `pghc up` starts one."))

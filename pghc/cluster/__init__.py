@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
 from typing import Literal, Protocol, cast, runtime_checkable
@@ -55,7 +55,8 @@ class Status:
 
     ``durable``: what was acknowledged survives the loss of the machine's power; else only the death of any process.
     ``remedy``: a sentence that says how to repair what does not answer. ``forked``: regions hold different entries
-    under one number, as after a run of ``naive``; the next run begins a new chain.
+    under one number, as after a run of ``naive``; the next run begins a new chain. ``silent_gateways``: on
+    Kubernetes, the gateways between regions that do not answer, each with the reason.
     """
 
     backend: str
@@ -68,11 +69,13 @@ class Status:
     durable: bool = True
     remedy: str = "`pghc up` starts again what is missing."
     forked: bool = False
+    silent_gateways: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def healthy(self) -> bool:
-        """Every node answers and every link is open."""
-        return self.running and all(n.accessible for n in self.nodes) and all(x.state == "open" for x in self.links)
+        """Every node and gateway answers, and every link is open."""
+        answers = all(n.accessible for n in self.nodes) and not self.silent_gateways
+        return self.running and answers and all(x.state == "open" for x in self.links)
 
 
 @runtime_checkable

@@ -176,7 +176,6 @@ class Embedded:
             memory = processes.memory_of_trees(each["pid"] for each in known if each["pid"])
             statuses = [replace(status, memory=memory.get(status.pid or 0, 0)) for status in probed]
         remedies = [each["remedy"] for each in known if each["lack"]]
-        remedy = {"remedy": losses.summary(remedies)} if remedies else {}
         answering = {status.name for status in statuses if status.accessible}
         own = sum(processes.memory(supervisor[each]) for each in ("pid", "guard"))
         return Status(
@@ -189,7 +188,7 @@ class Embedded:
             supervisor["up_seconds"],
             cluster.durable,
             forked=is_forked([view for view in views.values() if view.primary() in answering]),
-            **remedy,
+            remedy=losses.summary(remedies) if remedies else Status.remedy,
         )
 
     def view(self, region: str) -> View:
