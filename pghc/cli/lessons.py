@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from pathlib import Path
 
 from pghc.cli import advice, copies, interrupts, terminal
@@ -34,6 +35,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
     os.environ["JUPYTER_CONFIG_PATH"] = os.pathsep.join(
         filter(None, [os.environ.get("JUPYTER_CONFIG_PATH"), str(SETTINGS)])
     )
+    still_runs = terminal.aimed("The cluster still runs: `pghc down` stops it.")  # while PATH is the user's own
     try:
         if backend == "kind":  # its first lesson shows how the cluster is created
             terminal.say("The first cell of the lesson creates the cluster, or uses the one that runs.")
@@ -45,6 +47,8 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
         watch = complete("pghc watch", cluster)
         terminal.say(f"To watch it: lab.watch() in a notebook, or in another terminal\n`{watch}`")
         settings = jupyter(copy.directory, port, browser=browser, first=first)
+        # JupyterLab's terminals find `pghc`, although its environment was not activated
+        os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), str(Path(sys.executable).parent)])
         LabApp.launch_instance([f"--{name}={value}" for name, value in settings.items()])
     finally:
         interrupts.finish()  # JupyterLab catches the interruption, and returns
@@ -53,7 +57,9 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
             with interrupts.held(), terminal.bar("stopping the cluster"):
                 cluster.down()
         elif cluster.status().running:
-            terminal.say(terminal.aimed("The cluster still runs: `pghc down` stops it."))
+            interrupts.leaves(still_runs)
+            if not interrupts.code:  # else the last line says it
+                terminal.say(still_runs)
 
 
 def jupyter(lessons: Path, port: int, *, browser: bool, first: str = "00-tour.ipynb") -> dict[str, object]:

@@ -1,0 +1,48 @@
+"""What `pghc lab --backend kind` gives to JupyterLab, and what it says at the end. JupyterLab is a stand-in."""
+
+import os
+import shutil
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+from jupyterlab.labapp import LabApp
+
+from pghc.cli import interrupts, lessons
+from pghc.cluster import Status
+from pghc.cluster.kubernetes.kind import Kind
+
+Serve = Callable[[Callable[[], object]], None]
+
+
+@pytest.fixture
+def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
+    """Runs the command beside a running cluster, with a function in place of JupyterLab."""
+    monkeypatch.setattr(Kind, "status", lambda _: Status("kind", "x", True, [], []))
+    for name in ("install", "finish"):  # the signals belong to pytest
+        monkeypatch.setattr(interrupts, name, lambda: None)
+    monkeypatch.setattr(interrupts, "_left", "")
+
+    def run(jupyterlab: Callable[[], object]) -> None:
+        monkeypatch.setattr(LabApp, "launch_instance", lambda *_: jupyterlab())
+        lessons.serve(tmp_path / "lessons", 0, False, "kind", None)
+
+    with patch.dict(os.environ, PATH=str(tmp_path), PGHC_CACHE=str(tmp_path)):
+        yield run
+
+
+def test_a_terminal_of_jupyterlab_finds_pghc(serve: Serve) -> None:
+    found = []
+    serve(lambda: found.append(shutil.which("pghc")))
+    assert found == [str(Path(sys.executable).with_name("pghc"))]
+
+
+def test_after_ctrl_c_only_the_last_line_says_what_is_left(
+    serve: Serve, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    serve(lambda: monkeypatch.setattr(interrupts, "code", 130))
+    assert "still runs" not in capsys.readouterr().out
+    assert interrupts.farewell().startswith("Interrupted. The cluster still runs: `")
+    assert "/pghc down" in interrupts.farewell(), "the user's own terminal does not find pghc by its name"
