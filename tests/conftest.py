@@ -74,11 +74,11 @@ def running_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Embedd
 
 @pytest.fixture(scope="session")
 def running_kind() -> Iterator[Kind]:
-    """The cluster on Kubernetes. One that runs is used and left running; else one is made, and removed at the end."""
+    """The cluster on Kubernetes. One that exists is used and left running; else one is made, and removed at the end."""
     if (missing := no_container_engine()) and "CI" not in os.environ:  # there it must not be left out in silence
         pytest.skip(missing)
     backend = Kind(cluster_name(default_directory()))
-    was_there = backend.status().running
+    was_there = bool(backend.access.machines())  # a stopped cluster has data, too
     backend.up(print)
     yield backend
     if not was_there:
