@@ -4,9 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import socket
-import ssl
-import struct
 import subprocess
 import sys
 import time
@@ -149,22 +146,33 @@ def test_regions_in_clusters_of_their_own_keep_one_chain_and_admit_nobody_withou
     assert all(run["appends"].values())
     assert "valid" in world.pghc("verify")
 
-    assert not lets_in_a_stranger(gateways[REGIONS[0]])
+    assert lets_in(world, gateways[REGIONS[0]], "with the certificate")
+    assert not lets_in(world, gateways[REGIONS[0]], "without one")
 
 
-def lets_in_a_stranger(gateway: tuple[str, int]) -> bool:
-    """Whether a gateway leads a client without a certificate to its region's primary."""
-    context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    try:
-        with (
-            socket.create_connection(gateway, 10) as plain,
-            context.wrap_socket(plain, server_hostname=f"{REGIONS[0]}-primary-5432.pghc-gateway") as stranger,
-        ):
-            stranger.sendall(struct.pack("!ii", 8, 80877103))  # Postgres answers this with a byte
-            return bool(stranger.recv(1))
-    except (ssl.SSLError, ConnectionError):
-        return False
+#: Prints whether a gateway leads a client to its region's primary.
+CLIENT = """
+import socket, ssl, struct, sys
+host, port, region, how = sys.argv[1:]
+context = ssl.create_default_context()
+context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+if how == "with the certificate":
+    context.load_cert_chain("/run/secrets/gateway/tls.crt", "/run/secrets/gateway/tls.key")
+plain = socket.create_connection((host, int(port)), 30)
+try:
+    client = context.wrap_socket(plain, server_hostname=f"{region}-primary-5432.pghc-gateway")
+    client.sendall(struct.pack("!ii", 8, 80877103))  # Postgres answers this with a byte
+    print(bool(client.recv(1)))
+except (ssl.SSLError, ConnectionError):
+    print(False)
+"""
+
+
+def lets_in(world: World, gateway: tuple[str, int], how: str) -> bool:
+    """Asks from the other cluster, because Docker Desktop and rootless Docker route nothing to a node's address."""
+    host, port = gateway
+    client = ("python3", "-c", CLIENT, host, str(port), REGIONS[0], how)
+    return world.kubectl(REGIONS[1], "exec", "deploy/gateway", "--", *client).strip() == "True"
 
 
 def test_passwords_are_the_same_in_both_clusters_and_a_second_roll_changes_nothing(world: World) -> None:

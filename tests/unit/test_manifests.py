@@ -2,6 +2,9 @@
 
 import base64
 import json
+import os
+import shutil
+import ssl
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pghc.api.service import CLOSING
-from pghc.cluster.kubernetes.gateways import gateway_ports, writable, writable_gateway_port
+from pghc.cluster.kubernetes.gateways import gateway_ports, haproxy_cfg, writable, writable_gateway_port
 from pghc.cluster.kubernetes.manifests import (
     Images,
     control_node_port,
@@ -23,7 +26,13 @@ from pghc.cluster.kubernetes.manifests import (
     volumes,
     write,
 )
-from pghc.cluster.kubernetes.once import missing_secrets, missing_states, new_certificate, new_passwords
+from pghc.cluster.kubernetes.once import (
+    missing_certificates,
+    missing_secrets,
+    missing_states,
+    new_certificate,
+    new_passwords,
+)
 from pghc.cluster.kubernetes.pods import credentials
 from pghc.errors import BadInput
 from pghc.topology import Region, Topology, load
@@ -102,6 +111,28 @@ def test_no_password_is_in_what_is_written_to_disk(tmp_path: Path) -> None:
     written = [path for path in tmp_path.rglob("*") if path.is_file()]
     assert written
     assert not any("Secret" in path.read_text() for path in written)
+
+
+@pytest.mark.parametrize("name", ["notes.txt", "kustomization.yaml"])
+def test_a_directory_with_files_of_the_user_is_refused_and_kept(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_text("mine")
+    for target in (tmp_path, tmp_path / name):
+        with pytest.raises(BadInput, match="Nothing was written"):
+            write(load(), "kind", IMAGES, MANIFESTS, target)
+    assert [file.read_text() for file in tmp_path.iterdir()] == ["mine"]
+
+
+def test_writing_again_deletes_all_that_was_rendered_and_nothing_else(tmp_path: Path) -> None:
+    used, new = tmp_path / "used", tmp_path / "new"
+    write(load(), "clusters", PINNED, MANIFESTS, used, "lab-")
+    mine = {Path("notes.txt"), Path("overlay/kustomization.yaml")}
+    (used / "overlay").mkdir()
+    for name in mine:
+        (used / name).touch()
+    for target in (used, new):
+        write(cut(load(), 2, 0), "kind", IMAGES, MANIFESTS, target)
+    left, rendered = ({path.relative_to(target) for path in target.rglob("*")} for target in (used, new))
+    assert left == rendered | mine | {Path("overlay")}
 
 
 def test_passwords_are_new_each_time() -> None:
@@ -245,13 +276,49 @@ def test_what_leaves_a_region_s_cluster_is_encrypted_and_goes_to_the_gateway_tha
 
 def test_all_regions_get_the_same_certificate_and_one_that_joins_later_gets_it_too() -> None:
     topology = load()
-    first, *others = missing_secrets(topology, [], "gateway-tls", new_certificate)
+    first, *others = missing_certificates(topology, [])
     assert all(each["stringData"] == first["stringData"] for each in others)
     assert "PRIVATE KEY" in first["stringData"]["tls.key"]
     assert "PRIVATE KEY" not in first["stringData"]["tls.crt"] + first["stringData"]["ca.crt"]
     data = {key: base64.b64encode(text.encode()).decode() for key, text in first["stringData"].items()}
-    late = missing_secrets(topology, [first | {"data": data}], "gateway-tls", new_certificate)
+    late = missing_certificates(topology, [first | {"data": data}])
     assert [each["stringData"] for each in late] == [first["stringData"]] * len(others)
+
+
+def certificate(region: str, authority: str = "ours") -> dict[str, Any]:
+    data = {"ca.crt": authority, "tls.crt": f"of {region}", "tls.key": f"of {region}"}
+    return as_kubernetes_returns_it({"metadata": {"name": "gateway-tls", "namespace": region}, "stringData": data})
+
+
+def test_regions_may_have_their_own_certificates_from_one_authority() -> None:
+    first, *others = load().names
+    own = [certificate(region) for region in others]
+    assert missing_certificates(load(), [certificate(first), *own]) == []
+    with pytest.raises(BadInput, match=r"differ in ca\.crt"):
+        missing_certificates(load(), [certificate(first, "another"), *own])
+    with pytest.raises(BadInput, match=r"has no ca\.crt"):
+        missing_certificates(load(), [certificate(first, ""), *own])
+    with pytest.raises(BadInput, match=f"no Secret gateway-tls in {first}"):
+        missing_certificates(load(), own)
+
+
+def test_with_the_openssl_of_macos_the_key_is_in_the_secret_and_in_no_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    libressl = tmp_path / "openssl"  # it takes - for the name of a file
+    libressl.write_text(f'#!/usr/bin/env bash\nall=("$@")\nexec {shutil.which("openssl")} "${{all[@]/%-/./-}}"\n')
+    libressl.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.chdir(tmp_path)
+    made = new_certificate()
+    assert list(tmp_path.iterdir()) == [libressl]
+    (tmp_path / "both").write_text(made["tls.key"] + made["tls.crt"])
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(tmp_path / "both")
+
+
+def test_gateways_keep_idle_connections_alive_for_load_balancers() -> None:
+    lines = haproxy_cfg(load(), "us-east", "us-east", dict.fromkeys(load().names, "there:1")).splitlines()
+    assert {"clitcpka-idle 30s", "srvtcpka-idle 30s"} <= {line.strip() for line in lines}
 
 
 # What every pod is told

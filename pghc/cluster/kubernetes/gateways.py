@@ -40,6 +40,9 @@ defaults
     timeout server 1d
     option clitcpka
     option srvtcpka
+    # Load balancers forget a connection that is idle for some minutes, as those for ZooKeeper's elections are
+    clitcpka-idle 30s
+    srvtcpka-idle 30s
     default-server init-addr last,libc,none resolvers cluster
 
 frontend health

@@ -14,7 +14,6 @@ import json
 import os
 import random
 import re
-import shutil
 import sys
 from argparse import ArgumentParser, FileType
 from collections.abc import Iterator, Mapping
@@ -24,8 +23,8 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal, get_args
 
+from pghc.cluster.kubernetes import output
 from pghc.cluster.kubernetes.gateways import (
-    CERTIFICATE,
     TLS_PORT,
     gateway_ports,
     haproxy_cfg,
@@ -347,10 +346,11 @@ def write(
     prefix: str = "",
     gateways: Mapping[str, str] = MappingProxyType({}),
 ) -> None:
-    """Replace the directory ``target`` by a kustomization for ``kubectl apply -k``, with a directory per region.
+    """Write a kustomization for ``kubectl apply -k`` into ``target``, with a directory per region.
 
     ``prefix``: for the names of the namespaces. ``gateways``: where the regions' clusters reach each other, as
-    HOST:PORT. Raises `BadInput` when an image that nodes will pull is not pinned.
+    HOST:PORT. It replaces an earlier one. Raises `BadInput` when an image that nodes will pull is not pinned, or when
+    ``target`` is some other directory with files.
     """
     for name in gateways:
         topology.region(name)
@@ -361,7 +361,8 @@ def write(
         )
     if overlay == "kind" and prefix:
         raise BadInput("the namespaces of a kind cluster have no prefix", "Leave out --prefix.")
-    shutil.rmtree(target, ignore_errors=True)
+    output.clear(target)
+    (target / output.MARK).write_text(prefix)  # cluster/roll.sh reads it, and the file `clusters`
     for region in topology.regions:
         directory = target / (prefix + region.name)
         relative = os.path.relpath(manifests.resolve(), directory.resolve())
@@ -369,7 +370,6 @@ def write(
             file = directory / path
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
-    (target / "prefix").write_text(prefix)  # for cluster/roll.sh, as the next file
     if overlay == "clusters":
         (target / "clusters").touch()
     resources = [prefix + name for name in topology.names]
@@ -474,7 +474,7 @@ def main() -> None:
                     each["metadata"]["namespace"] = each["metadata"]["namespace"].removeprefix(given.prefix)
                 missing = once.missing_secrets(topology, there) + once.missing_states(topology, there, new=given.new)
                 if given.certificate:
-                    missing += once.missing_secrets(topology, there, CERTIFICATE, once.new_certificate)
+                    missing += once.missing_certificates(topology, there)
                 for each in missing:
                     each["metadata"]["namespace"] = given.prefix + each["metadata"]["namespace"]
                 for region in dict.fromkeys(each["metadata"]["namespace"] for each in missing):

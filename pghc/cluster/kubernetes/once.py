@@ -5,9 +5,11 @@ from __future__ import annotations
 import subprocess
 from base64 import b64decode
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from secrets import token_urlsafe
+from tempfile import TemporaryDirectory
 
-from pghc.cluster.kubernetes.gateways import DOMAIN, writable
+from pghc.cluster.kubernetes.gateways import CERTIFICATE, DOMAIN, writable
 from pghc.cluster.kubernetes.manifests import PART_OF, POD_NAME, REGION_LABEL, STATE, Json, named_service, pod
 from pghc.cluster.settings import SERVICES
 from pghc.errors import BadInput, ClusterError
@@ -67,18 +69,49 @@ def missing_secrets(
     They get the content of the other regions' Secrets, or a ``new`` one (default: passwords) if no region has any.
     Raises `BadInput` when the regions' Secrets differ.
     """
-    have = {
-        each["metadata"]["namespace"]: {key: b64decode(value).decode() for key, value in each["data"].items()}
-        for each in existing
-        if each["kind"] == "Secret"
-        and each["metadata"]["name"] == name
-        and each["metadata"]["namespace"] in topology.names
-    }
+    have = {region: _decoded(data) for region, data in _secrets(topology, existing, name).items()}
     words = list(have.values()) or [(new or new_passwords)()]
     if any(other != words[0] for other in words):
         what = f"the Secrets {name} of {', '.join(have)} differ"
         raise BadInput(what, "Delete the ones that the servers do not use.")
     return [secret(region, name, words[0]) for region in topology.names if region not in have]
+
+
+def missing_certificates(topology: Topology, existing: Sequence[Json]) -> list[Json]:
+    """Like `missing_secrets`, for the gateways. Each region may have its own certificate, if all trust one authority.
+
+    Raises `BadInput` when the gateways could not verify each other.
+    """
+    have = {}
+    for region, data in _secrets(topology, existing, CERTIFICATE).items():
+        have[region] = _decoded({key: data.get(key, "") for key in ("tls.key", "tls.crt", "ca.crt")})
+        if lacking := [key for key, value in have[region].items() if not value]:
+            what = f"the Secret {CERTIFICATE} of {region} has no {', '.join(lacking)}"
+            raise BadInput(what, "Create it again with tls.crt, tls.key and ca.crt.")
+    if len({each["ca.crt"].strip() for each in have.values()}) > 1:
+        what = f"the Secrets {CERTIFICATE} of {', '.join(have)} differ in ca.crt"
+        raise BadInput(what, "Give all regions the same ca.crt, and certificates that it has signed.")
+    missing = [region for region in topology.names if region not in have]
+    first, *others = list(have.values()) or [new_certificate()]
+    if missing and any(other != first for other in others):
+        what = f"there is no Secret {CERTIFICATE} in {', '.join(missing)}, and the other regions have their own keys"
+        raise BadInput(what, "Create it there as you did in the other regions.")
+    return [secret(region, CERTIFICATE, first) for region in missing]
+
+
+def _secrets(topology: Topology, existing: Sequence[Json], name: str) -> dict[str, dict[str, str]]:
+    """The encoded data of each region's Secret of this name."""
+    return {
+        each["metadata"]["namespace"]: each.get("data", {})
+        for each in existing
+        if each["kind"] == "Secret"
+        and each["metadata"]["name"] == name
+        and each["metadata"]["namespace"] in topology.names
+    }
+
+
+def _decoded(data: Mapping[str, str]) -> dict[str, str]:
+    return {key: b64decode(value).decode() for key, value in data.items()}
 
 
 def new_passwords() -> dict[str, str]:
@@ -89,11 +122,14 @@ def new_passwords() -> dict[str, str]:
 
 def new_certificate() -> dict[str, str]:
     """A certificate for all gateways, which trust only itself, and its key. Raises `ClusterError`."""
-    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
-    command += ["-days", "3650", "-subj", f"/CN={DOMAIN}", "-addext", f"subjectAltName=DNS:*.{DOMAIN}", "-keyout", "-"]
+    # macOS has LibreSSL, which writes no key to its output, and by default spells out the curve, which TLS rejects
+    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]
+    command += ["-pkeyopt", "ec_param_enc:named_curve", "-nodes", "-keyout", "tls.key", "-days", "3650"]
+    command += ["-subj", f"/CN={DOMAIN}", "-addext", f"subjectAltName=DNS:*.{DOMAIN}"]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
+        with TemporaryDirectory() as private:
+            done = subprocess.run(command, cwd=private, capture_output=True, text=True, check=True, timeout=60)
+            key = Path(private, "tls.key").read_text()
     except (OSError, subprocess.SubprocessError) as error:
         raise ClusterError(f"openssl cannot make a certificate: {error}", "Install OpenSSL 1.1.1 or later.") from error
-    begin = done.stdout.index("-----BEGIN CERTIFICATE")
-    return {"tls.key": done.stdout[:begin], "tls.crt": done.stdout[begin:], "ca.crt": done.stdout[begin:]}
+    return {"tls.key": key, "tls.crt": done.stdout, "ca.crt": done.stdout}
