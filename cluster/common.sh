@@ -13,13 +13,6 @@ label=app.kubernetes.io/part-of=pghc
 
 start=$SECONDS
 step() { printf '%4d s  %s\n' $((SECONDS - start)) "$*"; }
-fail() { # fail WHAT REMEDY...
-  printf 'error: %s\n' "$1" >&2
-  [ $# -lt 2 ] || printf '  %s\n' "${@:2}" >&2
-  exit 2
-}
-{ [ "${BASH_VERSINFO[0]}" -ge 5 ] && command -v timeout >/dev/null; } || fail "bash 5 (this is $BASH_VERSION) and timeout are needed" \
-  "macOS: brew install bash coreutils"
 
 use_cluster() { # check the name, and set what the commands below need
   [[ $name =~ ^[a-z0-9][a-z0-9-]{0,40}$ ]] || fail "the name $name must be of a-z, 0-9 and hyphens"
@@ -54,8 +47,16 @@ trap 'exit 143' TERM HUP
 
 is() { kill -0 "$1" 2>/dev/null && ps -o args= -p "$1" | grep -q -- "$2"; } # is PROCESS WHAT
 
+# up.sh puts its nodes into a network with the cluster's name. Other kind clusters are in the network `kind`
+refuse_foreign() {
+  [ "$(nodes)" ] || return 0
+  if [ "$(nodes --filter "network=$name")" ] && { [ "$name" != kind ] || [ -e "$work/kind.yaml" ]; }; then return; fi
+  fail "the kind cluster $name was not made by PGHC; nothing was changed" "Choose another name with --name or PGHC_KIND."
+}
+
 own() { # only one script at a time may change a cluster
-  mkdir -p "$work"
+  refuse_foreign
+  claim "$work" PGHC_CACHE asked.json making owner
   while ! (set -o noclobber; echo $$ > "$work/owner") 2>/dev/null; do
     local other; other=$(cat "$work/owner" 2>/dev/null) || continue
     if is "${other:-0}" 'up.sh\|down.sh'; then fail "process $other is changing the cluster $name" "Wait for it, or end it: kill $other"; fi
@@ -67,15 +68,19 @@ is_owner() { [ "$(cat "$work/owner" 2>/dev/null)" = $$ ]; }
 # While kind creates a cluster, this file contains its process id. A cluster with this file is unfinished and cannot be used
 making() { [ -e "$work/making" ]; }
 
+exists() { [ "$(nodes)" ] || [ -e "$work/kind.yaml" ]; } # whether anything of the cluster was made
+borrowed_network() { [ -e "$work/borrowed-network" ]; }   # whether the network of that name was there before the cluster
+
 remove_cluster() { # its containers, volumes, network and files, as far as they exist
-  local all maker
+  local all maker network=
+  if exists && ! borrowed_network; then network=$name; fi
   maker=$(cat "$work/making" 2>/dev/null) || maker=
   if [ "$maker" ] && is "$maker" 'up.sh\|kind create'; then kill -KILL -- "-$maker" 2>/dev/null || true; fi
   ! making || sleep 3 # Docker may still be creating containers
   if command -v kind >/dev/null; then run timeout 180 kind delete cluster --name "$name" --kubeconfig "$work/kubeconfig" >/dev/null 2>&1 || true; fi
   mapfile -t all < <(nodes) # containers that kind did not remove, or all if kind is not installed
   [ ${#all[@]} = 0 ] || run timeout 120 docker rm --force --volumes "${all[@]}" >/dev/null || fail "the containers ${all[*]} cannot be removed"
-  bounded 20 docker network rm "$name" >/dev/null 2>&1 || true
+  [ ! "$network" ] || bounded 20 docker network rm "$network" >/dev/null 2>&1 || true
   rm -rf "$work"
 }
 

@@ -26,6 +26,11 @@ end() {
   esac
 }
 trap end EXIT
+if ! exists && ! making; then
+  rm -rf "$work"
+  step "there is no cluster $name"
+  exit
+fi
 if [ "$stop" ]; then
   mapfile -t all < <(nodes)
   [ ${#all[@]} = 0 ] || run timeout 120 docker stop --time 20 "${all[@]}" >/dev/null

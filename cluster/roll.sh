@@ -4,12 +4,13 @@
 # of ZooKeeper's leader last. Passwords and the name of each primary are created once. If nothing has changed, nothing is touched and
 # nothing is printed. If it was interrupted, run it again to continue.
 # With the overlay `clusters`, every region has a cluster, and kubeconfig a context with the region's name.
+. "$(dirname "$0")/basics.sh"
 set -euo pipefail
-[ $# -gt 0 ] && [ -f "$1/kustomization.yaml" ] || { echo "Usage: $0 DIRECTORY [kubectl's options]" >&2; exit 2; }
+if [ $# = 0 ] || [ ! -f "$1/kustomization.yaml" ]; then echo "Usage: $0 DIRECTORY [kubectl's options]" >&2; exit 2; fi
 unset CDPATH KUBECTL_EXTERNAL_DIFF # the exit code of kubectl's own diff is needed
 export KUBECTL_OPENAPIV3_PATCH=false # else apply and diff read the whole schema again for each object, five times as slow
 root=$(cd "$(dirname "$0")/.." && pwd)
-directory=$1; shift
+directory=$(cd "$1" && pwd); shift
 options=("$@")
 part=app.kubernetes.io/part-of=pghc setup=app.kubernetes.io/component=setup
 prefix=$(cat "$directory/prefix" 2>/dev/null) || prefix=
@@ -19,16 +20,27 @@ k() { # k NAMESPACE COMMAND...: in the region's cluster
   local namespace=$1; shift
   timeout --foreground 720 kubectl "${options[@]}" ${clusters:+--context "${namespace#"$prefix"}"} -n "$namespace" "$@"
 }
-pghc() { "$root/.venv/bin/python" -m pghc.cluster.kubernetes.manifests "$@"; }
+pghc() { (cd "$root" && .venv/bin/python -m pghc.cluster.kubernetes.manifests "$@"); }
+"$root/scripts/venv.sh" run
 
 mapfile -t regions < <(cd "$directory" && for each in */namespace.json; do echo "${each%/*}"; done)
 topology=$directory/${regions[0]}/topology/topology.json
+
+# The manifests would replace objects with the same names, and their network policy would cut off all other pods of the namespace
+for region in "${regions[@]}"; do
+  [ ! "$(k "$region" get namespaces -l "$part,kubernetes.io/metadata.name=$region" -o name)" ] || continue
+  foreign=$(k "$region" get pods,deployments,statefulsets,services -l "${part/=/!=}" -o name)
+  [ ! "$foreign" ] || fail "the namespace $region holds objects that PGHC has not made, such as ${foreign%%$'\n'*}; nothing was changed" \
+    "Give the lab namespaces of its own: \`manifests write --prefix lab-\`."
+done
 
 new='' nothing=(--new) there=''
 for region in "${regions[@]}"; do
   [ "$(k "$region" get namespace "$region" --ignore-not-found -o name)" ] || k "$region" apply -f "$directory/$region/namespace.json" >/dev/null
   if [ "$(k "$region" get statefulset zookeeper --ignore-not-found -o name)" ]; then nothing=(); else new=yes; fi
   there+=$(k "$region" get secrets,configmaps,services -l $part -o json)
+  # a certificate of the user's own has no label of ours
+  [ ${#certificate[@]} = 0 ] || there+=$(k "$region" get secrets --field-selector metadata.name=gateway-tls -o json)
 done
 
 # Passwords pass through pipes only: never on a command line, in a file or in a log

@@ -12,7 +12,7 @@ docker info >/dev/null 2>&1 || started=yes
 }
 . "$(dirname "$0")/common.sh"
 PATH=$built:$PATH # a kubectl that was built here has the cluster's version
-export PGHC_KIND=${PGHC_KIND:-$name-test}
+export PGHC_KIND=$name-test # never the user's own cluster, because this one is removed at the end
 end() {
   "$here/down.sh" --name "$PGHC_KIND" || true
   [ ! "$started" ] || "$engine" stop

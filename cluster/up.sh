@@ -13,7 +13,7 @@ Usage: cluster/up.sh [options]
   --keep              do not remove a cluster that could not be completed
 TEXT
 }
-regions='' replicas='' file='' node_image='' keep='' made='' installed=''
+regions='' replicas='' file='' node_image='' keep='' made='' installed='' repaired=''
 while [ $# -gt 0 ]; do
   case $1 in
     --regions | --replicas | --topology | --node-image | --name)
@@ -28,8 +28,9 @@ while [ $# -gt 0 ]; do
   esac
 done
 use_cluster
-# 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.30 names
-stock=kindest/node:v1.34.0@sha256:7416a61b42b1662ca6ca89f02028ac133a309a2a30ba309614e8ec94d976dc5a
+# 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names. Older images limit the processor and memory of
+# kindnet, which then delays connections under our NetworkPolicies
+stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
 source=kindest/node:v1.34.4-source
 
 # At the end of a failed or interrupted start: print the servers that are not ready, Kubernetes' warnings, and the ends of logs
@@ -37,18 +38,18 @@ explain() {
   local code=$?
   trap - EXIT ERR
   exec 2>&"$errors"
-  is_owner || exit $code
+  is_owner || exit "$code"
   trap '' INT TERM HUP # the clean-up has time-outs, and a second Ctrl-C must not stop it halfway
   stop_jobs
   rm -rf "${work:?}/tmp" # archives of images on their way into nodes
-  if [ $code = 130 ] || [ $code = 143 ]; then
+  if [ "$code" = 130 ] || [ "$code" = 143 ]; then
     if making && [ ! "$keep" ]; then
       echo "Interrupted. Removing the unfinished cluster $name, which takes some seconds." >&2
       remove_cluster
     else
       echo "Interrupted. Run cluster/up.sh again to continue, or cluster/down.sh to remove the cluster." >&2
     fi
-  elif [ $code != 0 ]; then
+  elif [ "$code" != 0 ]; then
     if [ "$made" ] && k get --raw /readyz >/dev/null 2>&1; then what_is_not_ready >&2; fi
     if [ "$made" = new ] && [ ! "$keep" ]; then
       echo "Removing the unfinished cluster. To inspect it, run this again with --keep." >&2
@@ -56,14 +57,14 @@ explain() {
     fi
   fi
   rm -f "$work/owner"
-  exit $code
+  exit "$code"
 }
 what_is_not_ready() {
   echo; echo "Not ready:"
-  k get pods -A -l $label --no-headers 2>/dev/null | awk '{ split($3, n, "/"); if (n[1] != n[2] && $4 != "Completed") print "  " $0 }'
+  k get pods -A -l "$label" --no-headers 2>/dev/null | awk '{ split($3, n, "/"); if (n[1] != n[2] && $4 != "Completed") print "  " $0 }'
   echo "Kubernetes' last warnings:"
   k get events -A --field-selector type=Warning --sort-by=.lastTimestamp --no-headers 2>/dev/null | tail -n 12 | cut -c 1-220 | sed 's/^/  /'
-  k get pods -A -l $label --no-headers 2>/dev/null | awk '{ split($3, n, "/"); if (n[1] != n[2] && $4 != "Completed" && $4 != "Pending") print $1, $2 }' |
+  k get pods -A -l "$label" --no-headers 2>/dev/null | awk '{ split($3, n, "/"); if (n[1] != n[2] && $4 != "Completed" && $4 != "Pending") print $1, $2 }' |
     head -n 6 | while read -r namespace pod; do
       echo "$namespace/$pod, the end of its log:"
       { k logs -n "$namespace" "$pod" --tail 8 || k logs -n "$namespace" "$pod" --previous --tail 8; } 2>&1 | cut -c 1-220 | sed 's/^/  /'
@@ -73,12 +74,14 @@ trap explain EXIT
 set -E
 trap 'echo "error: cluster/up.sh, line $LINENO: $BASH_COMMAND" >&2' ERR
 
+repair() { step "$@"; repaired=yes; } # a step that changes an existing cluster
+
 python=$root/.venv/bin/python
 pghc() { (cd "$root" && "$python" -m pghc.cluster.kubernetes.manifests "$@") || exit 2; }
 
 check() {
   need_docker
-  (cd "$root" && "$python" -c 'import pghc.cli.commands' 2>/dev/null) || "$root/scripts/venv.sh" all
+  "$root/scripts/venv.sh" all # returns at once if .venv is complete; that of `make demo` is not
   own
   rm -rf "${work:?}/tmp"
   # Docker may still create a node for a kind process that has already ended. Such a node has never run
@@ -111,14 +114,18 @@ topology() {
 # kubectl without --namespace means the first region
 choose_region() { k config set-context "kind-$name" --namespace "${names[0]}" >/dev/null; }
 
-room() { # before a cluster is made: memory and disk
-  local needed=$((700 + ${#names[@]} * 550)) free disk
+room() { # before a cluster is made: memory, disk and inotify
+  local needed=$((700 + ${#names[@]} * 550)) space=$((3500 + ${#names[@]} * 1500)) free disk instances
   if [ -r /proc/meminfo ]; then free=$(awk '/^MemAvailable/ { print int($2 / 1024) }' /proc/meminfo); else free=$(($(bounded 20 docker info --format '{{.MemTotal}}') / 1048576)); fi
   [ "$free" -ge $needed ] || fail "$free MB of memory are free, and the cluster needs about $needed MB" \
     "Close other programs, give Docker Desktop more memory (Settings, Resources), or ask for less: --regions 2 --replicas 0"
   disk=$(df -Pm "$(bounded 20 docker info --format '{{.DockerRootDir}}')" 2>/dev/null | awk 'NR == 2 { print $4 }') || true
-  [ "${disk:-99999}" -ge 6000 ] || fail "$disk MB of disk are free where Docker keeps its files, and the cluster needs about 6000 MB" \
+  [ "${disk:-99999}" -ge $space ] || fail "$disk MB of disk are free where Docker keeps its files, and the cluster needs about $space MB" \
     "Free some: docker system df shows what takes it."
+  # Every node and every pod watches files. Beyond the limit, nodes do not join and pods end with "too many open files"
+  instances=$(awk '{ print $1 }' /proc/sys/fs/inotify/max_user_instances 2>/dev/null) || true
+  [ "${instances:-512}" -ge 512 ] || fail "Linux allows $instances inotify instances per user, and the cluster needs up to 512" \
+    "sudo sysctl fs.inotify.max_user_instances=512" "To keep the setting after a reboot, put it into a file in /etc/sysctl.d."
 }
 
 choose_node_image() {
@@ -128,11 +135,24 @@ choose_node_image() {
   done
   step "fetching the node image ${stock%@*}"
   node_image=$stock
-  if run timeout 600 docker pull --quiet $stock >/dev/null 2>"$work/pull"; then return; fi
-  step "no registry answers ($(tail -n 1 "$work/pull" | cut -c 1-120)): building the node image. This takes 10 to 30 minutes, once"
-  command -v go >/dev/null || fail "the stock node image cannot be pulled, and Go, to build one, is not installed" \
-    "Go 1.26 or later: https://go.dev/dl; or carry ${stock%@*} here with docker save and docker load, and --node-image ${stock%@*}."
-  [ "$(id -u)" = 0 ] || fail "building the node image needs root" "sudo --preserve-env=HOME,PGHC_CACHE cluster/node-image/build.sh, once."
+  local code=0
+  run timeout 600 docker pull --quiet $stock >/dev/null 2>"$work/pull" || code=$?
+  [ $code = 0 ] || build_node_image $code "$(tail -n 1 "$work/pull")"
+}
+
+build_node_image() { # build_node_image CODE MESSAGE: of the failed pull. A build helps only if no registry answers, and only on Debian
+  local what="the node image cannot be pulled: $2" remedies
+  [ "$1" != 124 ] || fail "the node image has not arrived within 10 minutes" "Fetch it without a time limit, then run this again: docker pull $stock"
+  case $2 in
+    *toomanyrequests* | *rate\ limit*) fail "$what" "Docker Hub limits anonymous pulls: run \`docker login\`, or try again in some hours." ;;
+    *no\ space\ left*) fail "$what" "Free some disk: docker system df shows what takes it." ;;
+  esac
+  remedies=("Behind a proxy, the engine needs the proxy in its own settings: https://docs.docker.com/engine/daemon/proxy/"
+    "Without a network, carry ${stock%@*} here with docker save and docker load, and give it as --node-image.")
+  command -v apt-get >/dev/null || fail "$what" "${remedies[@]}"
+  command -v go >/dev/null || fail "$what" "${remedies[@]}" "With Go 1.26 or later (https://go.dev/dl), cluster/up.sh builds a node image."
+  [ "$(id -u)" = 0 ] || fail "$what" "${remedies[@]}" "Or build one, once: sudo --preserve-env=HOME,PGHC_CACHE cluster/node-image/build.sh"
+  step "no registry answers (${2:0:120}): building the node image. This takes 10 to 30 minutes, once"
   run timeout 7200 "$here/node-image/build.sh" > "$work/built" || exit 2
   node_image=$(cat "$work/built")
 }
@@ -150,13 +170,12 @@ get_programs() {
   done
 }
 
-state() { # the state of the cluster's containers: none, running, stopped (at least one), paused or incomplete
+state() { # the state of the cluster's containers: none, running, stopped (at least one is stopped or paused) or incomplete
   local all running
   mapfile -t all < <(nodes)
   mapfile -t running < <(nodes --filter status=running)
   if [ ${#all[@]} = 0 ]; then echo none; return; fi
   if [ ${#all[@]} -lt 3 ] || [[ " ${all[*]} " != *" $name-control-plane "* ]]; then echo incomplete; return; fi
-  if [ "$(nodes --filter status=paused)" ]; then echo paused; return; fi
   if [ ${#running[@]} -lt ${#all[@]} ]; then echo stopped; else echo running; fi
 }
 only_a_part() {
@@ -169,6 +188,7 @@ create() {
   choose_node_image
   get_programs
   build_images
+  if ! exists && bounded 20 docker network inspect "$name" >/dev/null 2>&1; then touch "$work/borrowed-network"; fi
   pghc config "$work/topology.json" --name "$name" > "$work/kind.yaml"
   : > "$work/kind.log"
   made=new
@@ -205,11 +225,17 @@ load_meanwhile() { # load images while Kubernetes starts. By then kind has confi
   load
 }
 
-begin() { # begin STATE: an existing cluster, whose nodes run or were stopped by a reboot, by docker or by a fault
+begin() { # an existing cluster, whose nodes run or were stopped by a reboot, by docker or by a fault
+  local paused stopped said=
   get_programs
-  if [ "$1" = stopped ]; then
-    local stopped; mapfile -t stopped < <(nodes --filter status=exited)
-    step "starting ${stopped[*]}"
+  mapfile -t paused < <(nodes --filter status=paused)
+  mapfile -t stopped < <(nodes --filter status=exited)
+  if [ ${#paused[@]} != 0 ]; then
+    repair "resuming ${paused[*]}"
+    bounded 60 docker unpause "${paused[@]}" >/dev/null || fail "paused nodes of $name do not resume" "Docker's reason is in the line above."
+  fi
+  if [ ${#stopped[@]} != 0 ]; then
+    repair "starting ${stopped[*]}"
     run timeout 120 docker start "${stopped[@]}" >/dev/null 2>"$work/start" || fail "a node of $name does not start: $(grep -oE '127\.0\.0\.1:[0-9]+.*' "$work/start" || head -n 1 "$work/start")" \
       "If a port is taken, end the program that uses it (ss -ltnp), or run cluster/down.sh and cluster/up.sh to get other ports."
   fi
@@ -219,6 +245,8 @@ begin() { # begin STATE: an existing cluster, whose nodes run or were stopped by
   while :; do
     if k get --raw /readyz >/dev/null 2>&1; then return; fi
     [ $SECONDS -lt $deadline ] || break
+    [ "$said" ] || step "waiting for the control plane"
+    said=yes
     sleep 1
   done
   fail "the control plane of $name does not answer after 2 minutes" "docker logs $name-control-plane says why; cluster/down.sh removes it."
@@ -254,22 +282,31 @@ load() { # load the images into the nodes that do not have them
   [ ${#missing[@]} != 0 ] || return 0
   step "loading the images into ${#missing[@]} nodes"
   mkdir -p "$work/tmp" # an interrupted kind leaves its archive in this directory, which is removed at the end
-  TMPDIR=$work/tmp bounded 900 kind load docker-image "${images[@]}" --name "$name" --nodes "$(IFS=,; echo "${missing[*]}")" > "$work/load.log" 2>&1 || {
+  TMPDIR=$work/tmp bounded 900 kind load docker-image "${images[@]}" --name "$name" --nodes "$(IFS=,; echo "${missing[*]}")" > "$work/load.log" 2>&1 ||
+    { grep -q 'containerd config version' "$work/load.log" && load_without_kind "${missing[@]}" >> "$work/load.log" 2>&1; } || {
     tail -n 3 "$work/load.log" >&2; fail "the images could not be loaded into the nodes" "Check that the disk is not full. The log is $work/load.log"
   }
+}
+load_without_kind() { # load_without_kind NODE...: kind before 0.32 cannot load images into the containerd of the stock image
+  local node
+  for node in "$@"; do
+    bounded 900 docker save "${images[@]}" |
+      bounded 900 docker exec --interactive "$node" ctr --namespace k8s.io images import --all-platforms --no-unpack - || return
+  done
 }
 
 # A fingerprint of the cluster: the files here, and the versions of Kubernetes' objects. While it does not change, there is nothing to
 # build or to apply. The topology is one of the objects
 made_of() {
   (cd "$root" && find cluster pghc requirements/all.txt -type f -not -name '*.pyc' -not -name '*.md' -print0 | sort -z | xargs -0 sha256sum)
-  k get statefulsets,deployments,jobs,services,configmaps,networkpolicies,poddisruptionbudgets -A -l $label \
+  k get statefulsets,deployments,jobs,services,configmaps,secrets,networkpolicies,poddisruptionbudgets -A -l $label \
     -o jsonpath='{range .items[*]}{.metadata.uid} {.metadata.generation}{"\n"}{end}'
 }
 is_unchanged() { [ -s "$work/made_of" ] && made_of 2>/dev/null | cmp -s - "$work/made_of"; }
 
 install() {
-  step "looking for changes"
+  [ "$made" = new ] || step "looking for changes"
+  rm -rf "${work:?}/manifests"
   pghc write "$work/topology.json" --images "${images[@]}" --manifests "$here/manifests" "$work/manifests"
   run roll || exit 2
 }
@@ -283,11 +320,21 @@ roll() {
 unblock() {
   local each
   for each in $(k get nodes -o jsonpath='{range .items[?(@.spec.unschedulable==true)]}{.metadata.name}{"\n"}{end}'); do
-    step "uncordoning $each"; k uncordon "$each" >/dev/null
+    repair "uncordoning $each"; k uncordon "$each" >/dev/null
   done
   for each in $(k get persistentvolumes -l $label -o jsonpath='{range .items[?(@.status.phase=="Released")]}{.metadata.name}{"\n"}{end}'); do
-    step "the claim of volume $each was deleted: giving the volume to the new claim, with its data"
+    repair "the claim of volume $each was deleted: giving the volume to the new claim, with its data"
     k patch persistentvolume "$each" --type json -p '[{"op": "remove", "path": "/spec/claimRef/uid"}]' >/dev/null
+  done
+}
+
+# Nothing can be created in a namespace while Kubernetes deletes it
+wait_for_deletions() {
+  local each
+  for each in $(k get namespaces -l $label -o jsonpath='{range .items[?(@.status.phase=="Terminating")]}{.metadata.name}{"\n"}{end}'); do
+    step "waiting until the namespace $each is deleted"
+    k delete namespace "$each" --ignore-not-found --timeout 170s >/dev/null ||
+      fail "the namespace $each is still being deleted" "\`kubectl describe namespace $each\` says what is left. Then run cluster/up.sh again."
   done
 }
 
@@ -300,19 +347,19 @@ refuse_for_gone_pods() {
 }
 
 wait_for_pods() {
-  local wanted ready mesh all=${#names[@]} said='' quiet=$SECONDS deadline=$((SECONDS + 600))
+  local wanted ready mesh count=${#names[@]} said='' quiet=$SECONDS deadline=$((SECONDS + 600))
   while :; do
     read -r ready wanted < <(k get statefulsets,deployments -A -l $label -o jsonpath='{range .items[*]}{.status.observedGeneration}{"="}{.metadata.generation} {.status.readyReplicas} {.spec.replicas} {.status.updatedReplicas}{"\n"}{end}' |
       awk '{ n = NF == 4 ? $2 : 0; want = NF == 4 ? $3 : $2; r += n < $4 ? n : $4; w += want } END { print r + 0, w + 0 }')
     mesh=$(k get jobs -A -l $label -o jsonpath='{range .items[*]}{.status.succeeded}{"\n"}{end}' | grep -c 1 || true)
-    if [ "$ready" = "$wanted" ] && [ "$mesh" = "$all" ]; then break; fi
+    if [ "$ready" = "$wanted" ] && [ "$mesh" = "$count" ]; then break; fi
     if [ "$said" != "$ready $mesh" ]; then
-      step "$ready of $wanted servers are ready, $mesh of $all regions are part of the mesh"
+      step "$ready of $wanted servers and gateways are ready, $mesh of $count regions are part of the mesh"
       said="$ready $mesh" quiet=$SECONDS
     elif [ "$made" != new ] && [ $((SECONDS - quiet)) -ge 5 ]; then # look for a cause, but rarely: it slows the starting pods
       unblock
       # a server that has lost its data needs a command, not time
-      if [ "$mesh" = "$all" ] && { servers; [ -s "$work/lacks" ]; } && [ $((ready + $(wc -l < "$work/lacks"))) -ge "$wanted" ]; then break; fi
+      if [ "$mesh" = "$count" ] && { servers; [ -s "$work/lacks" ]; } && [ $((ready + $(wc -l < "$work/lacks"))) -ge "$wanted" ]; then break; fi
       quiet=$SECONDS
     fi
     [ $SECONDS -lt $deadline ] || fail "after $((SECONDS - start)) s not every server is ready" "Repair what is listed below, then run cluster/up.sh again to continue."
@@ -322,17 +369,20 @@ wait_for_pods() {
 
 # List the servers that do not answer. The file `lacks` names those without their data, with the remedy; `silent` names the others.
 servers() {
-  (cd "$root" && bounded 90 "$python" -m pghc.cluster.kubernetes.status "$name") > "$work/away" 2>/dev/null || echo 'silent all' > "$work/away"
+  (cd "$root" && bounded 90 "$python" -m pghc.cluster.kubernetes.status "$name") > "$work/away" 2>/dev/null || echo 'silent the cluster' > "$work/away"
   sed -n 's/^lacks //p' "$work/away" > "$work/lacks"
   sed -n 's/^silent //p' "$work/away" > "$work/silent"
 }
 
 # Ask the servers themselves: after a node was down, the states in Kubernetes may be old
 wait_for_answers() {
-  local deadline=$((SECONDS + 300))
+  local deadline=$((SECONDS + 300)) silent said=
   while :; do
     servers
     [ -s "$work/silent" ] || return 0
+    silent=$(cut -d : -f 1 "$work/silent" | awk '{ names = names (NR > 1 ? ", " : "") $0 } END { print (NR > 3 ? NR " servers and gateways" : names) }')
+    [ "$silent" = "$said" ] || step "waiting for an answer of $silent"
+    said=$silent
     [ $SECONDS -lt $deadline ] || fail "Kubernetes reports these servers as ready, but they do not answer: $(cut -d : -f 1 "$work/silent" | paste -sd ' ' -)" "Run cluster/up.sh again to continue."
     sleep 1
   done
@@ -351,7 +401,7 @@ main() {
   check
   found=$(state)
   if [ "$found" = running ] || [ "$found" = stopped ]; then
-    begin "$found"
+    begin
     joined=$(k get nodes -o name)
     namespaces=$(k get namespaces -l $label -o name)
     if [ "$(wc -l <<< "$joined")" != "$(nodes | wc -l)" ] && [ ! "$namespaces" ]; then
@@ -361,12 +411,12 @@ main() {
   fi
   case $found in
     incomplete) only_a_part ;;
-    paused) fail "the nodes of $name are paused" "docker unpause $(nodes --filter status=paused | paste -sd ' ' -)" ;;
     none) topology new; create; choose_region ;;
     *)
       topology existing
       [ "$(nodes | wc -l)" -gt ${#names[@]} ] || only_a_part
       choose_region
+      wait_for_deletions
       if is_unchanged; then installed=yes; else build_images; run load || exit 2; fi ;;
   esac
   : > "$work/rolled" # the changes that roll.sh reports
@@ -380,6 +430,6 @@ main() {
     while read -r region; do k patch configmap state -n "$region" --type merge -p '{"data":{"new":null}}' >/dev/null; done
   while read -r server; do step "$server"; done < "$work/lacks"
   made_of > "$work/made_of"
-  if [ -s "$work/rolled" ]; then say_it_is_up; else say_it_is_up "; nothing had to be changed"; fi
+  if [ "$repaired" ] || [ -s "$work/rolled" ]; then say_it_is_up; else say_it_is_up "; nothing had to be changed"; fi
 }
 main; exit # on one line, so that bash has read the whole file if a git pull changes it

@@ -10,7 +10,16 @@ python=$root/.venv/bin/python
 cache=$PGHC_CACHE/images
 export DOCKER_BUILDKIT=0
 
+"$root/scripts/venv.sh" all # the small environment of `make demo` has no pip
+claim "$cache" PGHC_CACHE context/postgres/server.sh
+
+proxies=() # for apt-get inside a build. Docker takes each value from the environment, and keeps it out of the image
+for proxy in http_proxy https_proxy no_proxy HTTP_PROXY HTTPS_PROXY NO_PROXY; do
+  [ ! "${!proxy:-}" ] || proxies+=(--build-arg "$proxy")
+done
+
 say() { printf '  images: %s\n' "$*" >&2; }
+have() { docker image inspect "$1" >/dev/null 2>&1; }
 
 case $(docker version --format '{{.Server.Arch}}') in
   amd64) machine=x86_64 ;;
@@ -20,7 +29,6 @@ esac
 
 wheels() { # wheels NAME PACKAGE...: locked packages for Debian's Python 3.13, unpacked in the cache unless they are there
   local target=$cache/$1
-  mkdir -p "$cache"
   "$python" "$here/locked.py" "${@:2}" > "$target.txt"
   if cmp -s "$target.txt" "$target.$machine.done"; then return; fi
   say "fetching $(grep -c == "$target.txt") packages for the image $1"
@@ -35,23 +43,25 @@ build() { # build NAME DIRECTORY: an image tagged by the content of its build di
   local image
   chmod -R u=rwX,go=rX "$2"
   image=pghc/$1:$(cd "$2" && { echo "$base"; find . -type f -print0 | sort -z | xargs -0 sha256sum; } | sha256sum | cut -c 1-12)
-  if ! docker image inspect "$image" >/dev/null 2>&1; then
+  if ! have "$image"; then
     say "building $image"
-    docker build --quiet --network host --build-arg BASE="$base" --tag "$image" "$2" >/dev/null 2>"$cache/$1.log" || { cat "$cache/$1.log" >&2; exit 1; }
-    # the nodes have their own copies, so the previous image can be removed
-    docker images "pghc/$1" --format '{{.Repository}}:{{.Tag}}' | grep -vx "$image" | xargs -r docker rmi >/dev/null 2>&1 || true
+    docker build --quiet --network host "${proxies[@]}" --build-arg BASE="$base" --tag "$image" "$2" >/dev/null 2>"$cache/$1.log" ||
+      { cat "$cache/$1.log" >&2; exit 1; }
+    # the nodes have their own copies, so the previous image can be removed. A tag that is no hash is the user's
+    docker images "pghc/$1" --format '{{.Repository}}:{{.Tag}}' | grep -E ':[0-9a-f]{12}$' | grep -vx "$image" | xargs -r docker rmi >/dev/null 2>&1 || true
   fi
   echo "$image"
 }
 
-# Debian 13, by digest where a registry is reached; else what node-image/build.sh makes of Debian's packages, which has none
+# Debian 13: by digest where a registry answers, or else made by node-image/build.sh, or carried here with `docker load`
 base=debian@sha256:3a39a0592364683e6bab97937b72cad5a8fa6dcbbee90edb3bb48c7f8e94f258
-if ! docker image inspect $base >/dev/null 2>&1; then
-  if [ "$(docker image inspect --format '{{len .RepoDigests}}' debian:trixie-slim 2>/dev/null)" = 0 ]; then
+if ! have $base; then
+  if have pghc-node/debian; then
+    base=pghc-node/debian
+  elif ! why=$(timeout --foreground 300 docker pull --quiet $base 2>&1); then
+    have debian:trixie-slim || fail "Debian's image cannot be pulled: ${why:-not finished after 5 minutes}" "Try it yourself: docker pull $base" \
+      "On Debian without a registry, \`sudo cluster/node-image/build.sh\` makes such an image."
     base=debian:trixie-slim
-  elif ! timeout --foreground 300 docker pull --quiet $base >/dev/null; then
-    echo "Debian's image cannot be pulled. Without a registry: sudo cluster/node-image/build.sh makes one of Debian's packages." >&2
-    exit 2
   fi
 fi
 

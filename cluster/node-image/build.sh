@@ -27,7 +27,7 @@ tools() { # what the build itself needs, of Debian's packages
   [ ${#missing[@]} = 0 ] || { say "installing ${missing[*]}"; apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; }
 }
 
-compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's own lines are shown only when it fails
+compile() { # [total=PACKAGES] compile WHAT COMMAND...: a line per minute while Go works; Go's own lines are shown only when it fails
   local what=$1 log=$cache/compile.log begin=$SECONDS next=60 line packages=0
   shift
   say "compiling $what"
@@ -36,7 +36,7 @@ compile() { # compile WHAT COMMAND...: a line per minute while Go works; Go's ow
     echo "$line"
     case $line in go:*) ;; *) packages=$((packages + 1)) ;; esac
     if [ $((SECONDS - begin)) -ge $next ]; then
-      say "compiling $what: $packages packages after $((next / 60)) min"
+      say "compiling $what: $packages${total:+ of at most $total} packages after $((next / 60)) min"
       next=$((next + 60))
     fi
   done > "$log" || { tail -n 20 "$log" >&2; exit 1; }
@@ -51,6 +51,8 @@ for v in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
   flags+=" -X $v.gitCommit=$kubernetes -X $v.buildDate=2026-01-01T00:00:00Z"
 done
 module() { # module DIRECTORY OUTPUT PACKAGE...: programs of a module whose dependencies are locked here
+  local total # includes the packages that Go has compiled before, and skips now
+  total=$(go -C "$here/modules/$1" list -deps -mod=mod "${@:3}" 2>/dev/null | grep -c .) || total= # the build reports the error
   (cd "$here/modules/$1" && compile "${2:-$1}" go build -v -mod=mod "${quick[@]}" -ldflags "$flags" -o "$new/$2" "${@:3}")
 }
 
@@ -73,15 +75,18 @@ binaries() { # the programs of a node
   gcc -static -Os -o "$bin/pause" "$here/pause.c"
 }
 
-bases() { # debian:trixie-slim under the name that Docker Hub uses, the node's system, and one for what handles packets
+bases() { # three systems: for the lab's images, for the programs that handle packets, and for the node
   base() { # base NAME PACKAGES
     have "$1" || { say "making $1"; mmdebstrap --quiet --variant=minbase --include="$2" --dpkgopt='path-exclude=/usr/share/man/*' \
       --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' $debian - | docker import - "$1" >/dev/null; }
   }
-  base debian:$debian-slim ca-certificates
+  base pghc-node/debian ca-certificates
   base pghc-node/net iptables,nftables,iproute2,kmod,conntrack,curl,jq,ca-certificates
   base pghc-node/os systemd,systemd-sysv,dbus,conntrack,iptables,nftables,iproute2,ethtool,util-linux,mount,kmod,libseccomp2,pigz,e2fsprogs,bash,ca-certificates,curl,jq,procps,hostname,containerd,runc,containernetworking-plugins
 }
+
+# In the user's engine an image has a name of ours, so that it replaces no original. It gets its real name inside the node
+own_name() { echo "pghc-node/${1##*/}"; }
 
 images() { # the images that kubeadm and the manifests start, one program each
   one() { # one IMAGE FILE PATH [BASE] [DOCKERFILE LINE]
@@ -89,7 +94,7 @@ images() { # the images that kubeadm and the manifests start, one program each
     mkdir -p "$context"; cp "$2" "$context/"
     printf 'FROM %s\nENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\nCOPY %s %s\n%s\n' \
       "${4:-scratch}" "${2##*/}" "$3" "${5:-}" > "$context/Dockerfile"
-    build "$1" "$context"
+    build "$(own_name "$1")" "$context"
     names+=("$1")
   }
   local c; names=()
@@ -103,7 +108,7 @@ images() { # the images that kubeadm and the manifests start, one program each
 }
 
 node() { # kind's own node files, the kubelet, and those images unpacked into its containerd
-  local context=$cache/images/node container
+  local context=$cache/images/node container own
   say "putting the node together"
   rm -rf "$context"; mkdir -p "$context/files/kind"
   cp -r "$(go mod download -json sigs.k8s.io/kind@$kind | jq -r .Dir)"/images/base/files "$context/"
@@ -117,7 +122,9 @@ node() { # kind's own node files, the kubelet, and those images unpacked into it
   docker exec --detach "$container" containerd
   docker exec "$container" sh -c 'for i in $(seq 100); do ctr version >/dev/null 2>&1 && exit; sleep 0.2; done; exit 1'
   for name in "${names[@]}"; do
-    docker save "$name" | docker exec --interactive "$container" ctr --namespace k8s.io images import --all-platforms --no-unpack - >/dev/null
+    own=$(own_name "$name")
+    docker save "$own" | docker exec --interactive "$container" ctr --namespace k8s.io images import --all-platforms --no-unpack - >/dev/null
+    [ "$own" = "$name" ] || docker exec "$container" ctr --namespace k8s.io images tag "docker.io/$own" "$name" >/dev/null
   done
   docker exec "$container" sh -c 'kill $(cat /proc/[0-9]*/stat | awk "\$2 == \"(containerd)\" { print \$1 }")'; sleep 1
   docker commit --change 'ENTRYPOINT ["/usr/local/bin/entrypoint", "/sbin/init"]' --change 'CMD []' "$container" "$image" >/dev/null
@@ -125,12 +132,13 @@ node() { # kind's own node files, the kubelet, and those images unpacked into it
 }
 
 # Images belong to the engine, and programs to one user's cache, so each can be missing without the other
-mkdir -p "$bin"
+claim "$cache" PGHC_CACHE compile.log
+mkdir -p "$bin" "$GOTMPDIR"
 if [ "${1:-}" = --programs ]; then programs "${@:2}"; exit; fi
 if ! have "$image" || [ "${1:-}" = --again ]; then
   rm -f "$bin"/{kind,kubectl} # they may be of other versions
   tools; programs kind kubectl; binaries; bases; images; node
 fi
 programs kind kubectl
-have debian:$debian-slim || { tools; bases; }
+have pghc-node/debian || { tools; bases; }
 echo "$image"

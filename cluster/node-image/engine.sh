@@ -32,21 +32,24 @@ RUNC
 }
 
 start() {
-  if running; then return; fi
+  local said
+  if running; then echo "A Docker engine runs already."; return; fi
   if [ "$(id -u)" != 0 ]; then echo "Docker does not run, and starting it needs root. Start it, or: sudo $0 start" >&2; exit 2; fi
   if ! { command -v dockerd && command -v jq; } >/dev/null; then
     command -v apt-get >/dev/null || { echo "Docker does not run, and only Debian's can be installed and started here. Start yours." >&2; exit 2; }
+    echo "Installing Debian's Docker engine. This takes about a minute."
     apt-get update -qq
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends docker.io docker-cli iptables jq >/dev/null 2>&1 ||
-      DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends docker.io iptables jq >/dev/null
-    if running; then return; fi
+      said=$(DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends docker.io iptables jq 2>&1) ||
+      fail "Docker could not be installed: $(tail -n 3 <<< "$said")" "Repair that, and run this again."
+    if running; then echo "The Docker engine runs."; return; fi
   fi
-  mkdir -p "$state"
+  claim "$state" PGHC_ENGINE dockerd.log
   # shellcheck disable=SC2046  # the options are words
   setsid nohup dockerd $(runtime) > "$state/dockerd.log" 2>&1 < /dev/null &
   echo $! > "$state/dockerd.pid"
   for _ in {1..120}; do
-    if running; then return; fi
+    if running; then echo "The Docker engine runs. To stop it: sudo $0 stop"; return; fi
     sleep 0.25
   done
   tail -n 20 "$state/dockerd.log" >&2
@@ -56,12 +59,15 @@ start() {
 
 stop() {
   local pid; pid=$(cat "$state/dockerd.pid" 2>/dev/null) || return 0
-  if [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = dockerd ]; then
+  [ "$(id -u)" = 0 ] || fail "stopping the Docker engine needs root" "sudo $0 stop"
+  if [ "/proc/$pid/fd/1" -ef "$state/dockerd.log" ]; then # after a reboot, another engine may have that process id
     kill "$pid"
     for _ in {1..120}; do
       [ -d "/proc/$pid" ] || break
       sleep 0.25
     done
+    [ ! -e "/proc/$pid/fd/1" ] || fail "the Docker engine, process $pid, has not ended within 30 s" "Its log is $state/dockerd.log."
+    echo "The Docker engine is stopped."
   fi
   rm -f "$state/dockerd.pid"
 }

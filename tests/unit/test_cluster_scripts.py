@@ -6,99 +6,24 @@ The machine is made up of the programs in one directory, some of them stand-ins.
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import time
+from base64 import b64encode
 from collections.abc import Callable
 from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
+from scripted import CLUSTER, ENGINE, LONG, ROOT, WAIT, Machine, refused
 
 from pghc.cluster.kubernetes.programs import SCRIPTS
 from pghc.topology import load
 
-ROOT = Path(__file__).parents[2]
-CLUSTER = ROOT / "cluster"
-TOOLS = (
-    "bash",
-    "cat",
-    "chmod",
-    "cut",
-    "date",
-    "dirname",
-    "env",
-    "grep",
-    "head",
-    "id",
-    "mkdir",
-    "mv",
-    "paste",
-    "ps",
-    "rm",
-    "rmdir",
-    "touch",
-    "tee",
-)
-#: Seconds in which a script gets as far as it is to get, also on a busy machine; what stands in for kind takes longer.
-WAIT, LONG = 120, 250
-TOOLS += ("printf", "realpath", "sed", "sleep", "sort", "tail", "timeout", "tr", "uname", "wc")
-
-
-class Machine:
-    """A PATH of its own."""
-
-    def __init__(self, directory: Path) -> None:
-        self.programs = directory / "bin"
-        self.programs.mkdir()
-        self.cache = directory / "cache"
-        for tool in TOOLS:
-            if found := shutil.which(tool):
-                (self.programs / tool).symlink_to(found)
-        self.has("df", "true")  # it reports no lack of space
-        self.has_memory(8000)
-
-    def has_memory(self, megabytes: int) -> None:
-        self.has("awk", f'case "$*" in *MemAvailable*) echo {megabytes};; *) exec {shutil.which("awk")} "$@";; esac')
-
-    def has(self, program: str, script: str) -> None:
-        file = self.programs / program
-        file.unlink(missing_ok=True)
-        file.write_text(f"#!{shutil.which('bash')}\n{script}\n")
-        file.chmod(0o755)
-
-    def up(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        return self.run("up.sh", *arguments)
-
-    def run(self, script: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-        command = [CLUSTER / script, *arguments]
-        where = {"env": self.environment | {"PGHC_CACHE": self.cache.name}, "cwd": self.cache.parent}  # relative
-        return subprocess.run(command, capture_output=True, text=True, timeout=WAIT, check=False, **where)
-
-    @property
-    def environment(self) -> dict[str, str]:
-        directories = dict.fromkeys(("HOME", "PGHC_CACHE", "PGHC_ENGINE"), str(self.cache))
-        return {"PATH": str(self.programs)} | directories
-
-
-#: An engine with no cluster in it, and with the stock node image.
-ENGINE = 'case "$1 $2" in "ps --all") ;; "info --format") echo /;; esac'
-
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:
-    if not shutil.which("bash") or os.name != "posix":
-        pytest.skip("no bash")
     return Machine(tmp_path)
-
-
-def refused(done: subprocess.CompletedProcess[str], what: str, remedy: str) -> None:
-    assert done.returncode == 2, done
-    first, *rest = done.stderr.splitlines()
-    assert first.startswith("error: ")
-    assert what in first
-    assert remedy in "\n".join(rest)
 
 
 def test_without_docker_it_says_how_to_get_it(machine: Machine) -> None:
@@ -124,7 +49,7 @@ def test_without_a_program_and_without_go_it_says_how_to_get_it(machine: Machine
 
 #: A stand-in for Go that writes kind or kubectl. Like the real one, it refuses a relative GOBIN.
 GO = """[[ $GOBIN == /* && -d $GOTMPDIR ]] || exit 1
-case $1 in install) file=$GOBIN/kind ;; build) file=$GOBIN/kubectl ;; esac
+case $1 in install) file=$GOBIN/kind ;; build) file=$GOBIN/kubectl ;; *) printf 'a\\nb\\nc\\n'; exit ;; esac
 printf '#!/bin/sh\\necho some\\n' > "$file"; chmod +x "$file"
 """
 
@@ -168,7 +93,7 @@ def test_beside_a_node_image_only_what_is_missing_is_built(machine: Machine, tmp
         machine.has(program, "exit 0")
     done = machine.run("node-image/build.sh")
     assert done.returncode == 0, done
-    assert imported.read_text() == "debian:trixie-slim\n"
+    assert imported.read_text() == "pghc-node/debian\n"
     assert built(machine) == {"kind", "kubectl"}
     assert machine.run("node-image/build.sh").stderr == ""
 
@@ -187,8 +112,58 @@ def test_a_new_node_image_gets_new_programs(machine: Machine, docker: str, argum
 
 def test_too_little_memory_is_noticed_before_anything_is_made(machine: Machine) -> None:
     machine.has("docker", ENGINE)
-    machine.has_memory(900)
+    machine.has_room(900)
     refused(machine.up(), "900 MB of memory are free", "--regions 2")
+
+
+def test_a_low_inotify_limit_is_noticed_before_anything_is_made(machine: Machine) -> None:
+    machine.has("docker", ENGINE)
+    machine.has_room(inotify=128)
+    refused(machine.up(), "128 inotify instances", "sysctl fs.inotify.max_user_instances=512")
+
+
+def test_a_disk_with_room_for_the_nodes_but_not_for_the_images_is_too_small(machine: Machine) -> None:
+    machine.has("docker", ENGINE)
+    machine.has("df", "printf 'head\\ndisk 0 0 7000\\n'")
+    refused(machine.up(), "7000 MB of disk are free", "docker system df")
+
+
+@pytest.mark.parametrize("script", ["up.sh", "images/build.sh"])
+def test_the_small_environment_of_the_demo_is_completed(machine: Machine, script: str) -> None:
+    machine.has("docker", ENGINE)
+    machine.run(script)
+    assert machine.installs.read_text() == "all\n"
+
+
+@pytest.mark.parametrize(
+    "script", ["up.sh", "down.sh", "status.sh", "roll.sh", "images/build.sh", "node-image/build.sh"]
+)
+def test_every_script_first_names_what_macos_lacks(machine: Machine, script: str) -> None:
+    (machine.programs / "timeout").unlink()
+    refused(machine.run(script), "bash 5", "brew install bash coreutils")
+
+
+@pytest.mark.parametrize(
+    ("pull", "what", "remedy"),
+    [
+        ("echo 'toomanyrequests: You have reached your limit' >&2; exit 1", "toomanyrequests", "docker login"),
+        ("exit 124", "within 10 minutes", "docker pull kindest/node:v1.34.11@sha256:"),
+        ("echo 'proxyconnect tcp: refused' >&2; exit 1", "proxyconnect", "the proxy in its own settings"),
+    ],
+)
+def test_a_failed_pull_gets_the_remedy_for_its_cause(machine: Machine, pull: str, what: str, remedy: str) -> None:
+    machine.has("docker", f'case "$1" in image) exit 1 ;; pull) {pull} ;; info) echo / ;; esac')
+    machine.has("go", GO)
+    done = machine.up()
+    refused(done, what, remedy)
+    assert "build.sh" not in done.stderr, "it needs Debian"
+
+
+def test_a_long_compilation_says_how_many_packages_there_are(machine: Machine) -> None:
+    machine.has("go", GO + "echo a")
+    script = machine.checkout / "cluster/node-image/build.sh"
+    script.write_text(script.read_text().replace("next=60", "next=0"))
+    assert "1 of at most 3 packages" in machine.run("node-image/build.sh", "--programs", "kubectl").stderr
 
 
 def test_a_half_deleted_cluster_is_to_be_removed(machine: Machine) -> None:
@@ -217,17 +192,12 @@ def test_a_start_that_was_interrupted_continues_with_its_own_regions(machine: Ma
         assert "has another topology" in machine.up("--name", "x", "--regions", "3").stderr
 
 
-def test_paused_nodes_are_to_be_unpaused(machine: Machine) -> None:
-    three = "printf 'x-control-plane\\nx-worker\\nx-worker2\\n'"
-    machine.has("docker", f'case "$*" in *created*) ;; ps*) {three} ;; esac')
-    refused(machine.up("--name", "x"), "are paused", "docker unpause x-control-plane")
-
-
 def test_a_port_taken_while_nodes_were_stopped_is_named(machine: Machine) -> None:
     machine.has(
         "docker",
         """case "$1" in
-        ps) case "$*" in *status=*) ;; *) printf 'x-control-plane\\nx-worker\\nx-worker2\\n' ;; esac ;;
+        ps) case "$*" in *exited*) echo x-worker ;; *status=*) ;; *) printf 'x-%s\\n' control-plane worker{,2} ;;
+            esac ;;
         start) echo 'Bind for 127.0.0.1:41234 failed: port is already allocated' >&2; exit 1 ;;
         esac""",
     )
@@ -254,6 +224,74 @@ def test_an_engine_that_misses_one_program_is_installed(machine: Machine) -> Non
     machine.has("jq", "exit 0")
     machine.has("apt-get", 'echo "apt-get $1" >&2; exit 1')
     assert "apt-get update" in machine.run("node-image/engine.sh").stderr
+
+
+def test_the_engine_says_that_it_was_installed_and_runs(machine: Machine, tmp_path: Path) -> None:
+    machine.has("id", "echo 0")
+    machine.has("apt-get", f"echo 'debconf: delaying' >&2; touch {tmp_path}/installed")
+    machine.has("docker", f"[ -e {tmp_path}/installed ]")
+    said = machine.run("node-image/engine.sh").stdout.splitlines()
+    assert said == ["Installing Debian's Docker engine. This takes about a minute.", "The Docker engine runs."]
+
+
+# A start that succeeds
+
+
+def complete(machine: Machine, *, paused: str = "", exited: str = "", load: str = "exit 0") -> Path:
+    """A cluster x with two regions, in which all servers answer. Returns the file with what is asked of docker."""
+    asked = machine.checkout / "asked"
+    machine.has(
+        "docker",
+        f"""echo "$*" >> {asked}
+        case "$*" in
+        *status=paused*) printf '{paused}' ;;
+        *status=exited*) printf '{exited}' ;;
+        *status=created*) ;;
+        ps*) printf 'x-%s\\n' control-plane worker worker2 ;;
+        *"images import"*) cat > /dev/null ;;
+        esac""",
+    )
+    machine.has("kind", f'[ "$1" != load ] || {{ {load}; }}')
+    machine.has(
+        "kubectl",
+        """echo "$KUBERC" > "$HOME/kuberc"
+        case "$*" in *"-o name") echo some ;; *"get jobs"*) printf '1\\n1\\n' ;; esac""",
+    )
+    for program in ("find", "xargs", "sha256sum", "cmp"):
+        machine.has(program, "exit 0")
+    machine.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
+    machine.script("cluster/roll.sh", "exit 0")
+    machine.python('[ "$3" != names ] || printf "a\\nb\\n"')
+    return asked
+
+
+def test_up_says_that_nothing_changed_only_if_it_started_no_node(machine: Machine) -> None:
+    complete(machine)
+    assert "is up; nothing had to be changed" in machine.up("--name", "x").stdout
+    complete(machine, exited="x-worker")
+    said = machine.up("--name", "x").stdout
+    assert "starting x-worker" in said
+    assert "the cluster x is up\n" in said
+
+
+def test_up_resumes_the_paused_nodes(machine: Machine) -> None:
+    asked = complete(machine, paused="x-worker2")
+    done = machine.up("--name", "x")
+    assert done.returncode == 0, done
+    assert "unpause x-worker2" in asked.read_text().splitlines()
+
+
+def test_the_users_kuberc_is_ignored(machine: Machine) -> None:
+    complete(machine)
+    machine.up("--name", "x")
+    assert (machine.cache / "kuberc").read_text() == "off\n"
+
+
+def test_an_older_kind_can_use_the_stock_image(machine: Machine) -> None:
+    asked = complete(machine, load="echo 'ERROR: unknown containerd config version: 4'; exit 1")
+    done = machine.up("--name", "x")
+    assert done.returncode == 0, done
+    assert asked.read_text().count("images import") == 2
 
 
 # Interruptions. The stand-in of kind makes "containers", which are lines of a file, and takes its time
@@ -288,18 +326,12 @@ class Town(Machine):
             esac""",
         )
         self.has("kubectl", "exit 0")
-        self.images = directory / "images"
+        self.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
 
     def start(self) -> "subprocess.Popen[str]":
-        """up.sh, up to where kind makes the cluster. The images are a program of the repository: a copy stands in."""
-        copy = self.programs.parent / "repository"
-        if not copy.exists():
-            shutil.copytree(CLUSTER, copy / "cluster")
-            for name in (".venv", "pghc", "scripts"):
-                (copy / name).symlink_to(ROOT / name)
-            (copy / "cluster/images/build.sh").write_text("#!/bin/sh\nprintf 'a:1\\nb:1\\nc:1\\n'\n")
+        """up.sh, up to where kind makes the cluster."""
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        command = [copy / "cluster/up.sh", "--name", "x", "--node-image", "any"]
+        command = [self.checkout / "cluster/up.sh", "--name", "x", "--node-image", "any"]
         done: subprocess.Popen[str] = subprocess.Popen(
             command, env=self.environment, text=True, start_new_session=True, **pipes
         )
@@ -321,8 +353,6 @@ def until(condition: Callable[[], bool], what: str, seconds: float = WAIT) -> No
 
 @pytest.fixture
 def town(tmp_path: Path) -> Town:
-    if not shutil.which("bash") or os.name != "posix":
-        pytest.skip("no bash")
     return Town(tmp_path)
 
 
@@ -402,7 +432,7 @@ def test_a_cluster_that_not_all_nodes_have_joined_and_where_nothing_runs_is_made
 # Rolling
 
 
-def roll(machine: Machine, directory: Path, kubectl: str) -> tuple[str, list[str]]:
+def roll(machine: Machine, directory: Path, kubectl: str, code: int = 0) -> tuple[str, list[str]]:
     """What roll.sh prints, and the directories that it applies."""
     applied = directory / "applied"
     machine.has("kubectl", f"""case "$*" in *"apply -k"*) echo "$*" >> {applied} ;; esac; {kubectl}""")
@@ -413,9 +443,9 @@ def roll(machine: Machine, directory: Path, kubectl: str) -> tuple[str, list[str
         (directory / "out" / region / "topology/topology.json").write_text(json.dumps(load().to_dict()))
     (directory / "out/kustomization.yaml").touch()
     done = machine.run("roll.sh", str(directory / "out"), "--context", "c")
-    assert done.returncode == 0, done
+    assert done.returncode == code, done
     lines = applied.read_text().splitlines() if applied.exists() else []
-    return done.stdout, [line.rsplit("/", 1)[-1] for line in lines]
+    return done.stdout + done.stderr, [line.rsplit("/", 1)[-1] for line in lines]
 
 
 #: Every object is there, the leader is in south, and the secrets are complete.
@@ -444,10 +474,35 @@ def test_a_new_world_is_applied_at_once_for_its_regions_need_each_other(machine:
     assert applied == ["east", "south", "west"]
 
 
+def test_a_namespace_with_objects_of_the_user_is_refused_before_anything_is_applied(
+    machine: Machine, tmp_path: Path
+) -> None:
+    shop = 'case "$*" in *"-n west get pods,"*) echo service/shop ;; *create*|*delete*) exit 1 ;; esac'
+    said, applied = roll(machine, tmp_path, shop, code=2)
+    assert "the namespace west holds objects that PGHC has not made, such as service/shop" in said
+    assert applied == []
+
+
+def test_certificates_of_the_user_are_found_without_our_label_and_kept(machine: Machine, tmp_path: Path) -> None:
+    def own(region: str) -> dict[str, object]:
+        data = {"ca.crt": "Y2E=", "tls.crt": b64encode(region.encode()).decode(), "tls.key": "a2V5"}
+        return {"kind": "Secret", "metadata": {"name": "gateway-tls", "namespace": region}, "data": data}
+
+    (tmp_path / "out").mkdir()
+    (tmp_path / "out/clusters").touch()
+    (tmp_path / "own").write_text(json.dumps({"items": [own(region) for region in load().names]}))
+    by_name = f'*name=gateway-tls*) cat {tmp_path}/own ;; *"create -f -"*) echo "$KUBERC $(cat)" >> {tmp_path}/made ;;'
+    roll(machine, tmp_path, THERE.replace(" in\n", f" in {by_name}\n", 1))
+    made = (tmp_path / "made").read_text()
+    assert made.startswith("off ")
+    assert "admin-password" in made
+    assert "gateway-tls" not in made
+
+
 # Names
 
 NAMING = [path for path in (ROOT / "cluster").rglob("*") if path.is_file()]
-NAMING += [ROOT / "Makefile", ROOT / ".ci/run", ROOT / ".devcontainer/devcontainer.json"]
+NAMING += [ROOT / "Makefile", *(ROOT / ".ci").iterdir(), ROOT / ".devcontainer/devcontainer.json"]
 NAMING += [*(ROOT / "scripts").glob("*.*"), *(ROOT / ".github").rglob("*.yml")]
 NAMING += [*(ROOT / "pghc/cluster/kubernetes").glob("*.py")]
 
@@ -458,7 +513,7 @@ def test_every_module_and_file_that_a_script_or_manifest_names_is_there() -> Non
         text = path.read_text(errors="ignore")
         modules |= set(re.findall(r"(?:-m |import |from |args: \[)(pghc(?:\.\w+)+)", text))
         files |= set(re.findall(r"(?<![\w./$}])(?:pghc|cluster|scripts)/[\w/.-]+\.(?:py|toml|sql|sh|md)\b", text))
-    assert {"pghc.cluster.kubernetes.pods", "pghc.cluster.local.fetch", "pghc.cli.commands"} <= modules
+    assert {"pghc.cluster.kubernetes.pods", "pghc.cluster.local.fetch"} <= modules
     assert [module for module in sorted(modules) if not find_spec(module)] == []
     assert "cluster/up.sh" in files
     assert [file for file in sorted(files) if not (ROOT / file).is_file()] == []

@@ -13,7 +13,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from scripted import has_bash_5
 from waiting import eventually, until
+
+pytestmark = pytest.mark.skipif(not has_bash_5(), reason="the script needs bash 5")
 
 SCRIPT = Path(__file__).parents[2] / "cluster/images/postgres/server.sh"
 #: What is the pod's own: here in a directory of the test. No process of this machine is looked at.
