@@ -186,8 +186,9 @@ def test_a_deleted_region_and_a_deleted_claim_get_their_volumes_back_with_the_da
     kubectl(kind, "delete", "pod", "-n", region, "-l", "app.kubernetes.io/component=api", "--now")  # without its hook
     kubectl(kind, "delete", "pvc", "data-primary-0", "-n", other, "--wait=false")
     kubectl(kind, "delete", "pod", "primary-0", "-n", other)
-    kubectl(kind, "delete", "namespace", region, "--ignore-not-found")
-    lines: list[str] = []
+    status = says(kind, lambda said: any(node.detail == "its StatefulSet is deleted" for node in said.nodes))
+    assert status.remedy.startswith("`pghc up --backend kind`")
+    lines: list[str] = []  # the namespace may not be gone yet
     kind.up(lines.append)
     for volume in (f"{region}-primary-0", f"{other}-primary-0"):
         assert any(f"volume {volume} was deleted: giving the volume to the new claim" in line for line in lines), lines
@@ -195,6 +196,17 @@ def test_a_deleted_region_and_a_deleted_claim_get_their_volumes_back_with_the_da
     for name in (region, other):
         with Reader(kind.view(name), kind.topology.region(name).primary) as reader:
             assert reader.rows("select hash from chain where zk_id = %s", before.zk_id) == [(before.hash,)]
+
+
+def test_status_names_a_gateway_that_was_scaled_away_and_up_repairs_it_and_a_paused_machine(kind: Kind) -> None:
+    first, *_, last = kind.topology.names
+    kubectl(kind, "scale", "deployment", "gateway", "-n", last, "--replicas", "0")
+    status = says(kind, lambda said: said.silent_gateways == {f"{last}-gateway": "its Deployment is scaled to 0"})
+    assert not status.healthy
+    assert status.remedy.startswith("`pghc up --backend kind`")
+    engine("pause", kind.access.machine(first))
+    kind.up(print)
+    says(kind, lambda said: said.healthy)
 
 
 def test_after_a_power_cut_up_brings_every_machine_back_and_no_number_is_given_twice(kind: Kind) -> None:

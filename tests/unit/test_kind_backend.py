@@ -19,13 +19,15 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
+from scripted import has_bash_5
 from waiting import eventually
 
-from pghc.cli import interrupts, terminal
-from pghc.cluster import open_backend
-from pghc.cluster.kubernetes import clusters, programs
+from pghc.cli import interrupts, servers, terminal
+from pghc.cluster import Status, open_backend
+from pghc.cluster.kubernetes import causes, clusters, programs
 from pghc.cluster.kubernetes import kind as backend
 from pghc.cluster.kubernetes import status as looking
+from pghc.cluster.kubernetes.access import Access
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests import REGION_LABEL, control_node_port, node_port
 from pghc.cluster.kubernetes.once import new_passwords
@@ -59,7 +61,18 @@ class Stage:
         pods = [
             self._object("Pod", name, namespace=region) | {"spec": {"nodeName": "x"}, "status": runs}
             for region in self.topology.names
-            for name in ("primary-0", "replica-1", "replica-2", "zookeeper-0", "api-7")
+            for name in ("primary-0", "replica-1", "replica-2", "zookeeper-0", "api-7", "gateway-7")
+        ]
+        pods += [
+            self._object(kind, name, namespace=region) | {"spec": spec}
+            for region in self.topology.names
+            for kind, name, spec in (
+                ("StatefulSet", "primary", {"replicas": 1}),
+                ("StatefulSet", "replica", {"replicas": 2, "ordinals": {"start": 1}}),
+                ("StatefulSet", "zookeeper", {"replicas": 1}),
+                ("Deployment", "api", {"replicas": 1}),
+                ("Deployment", "gateway", {"replicas": 1}),
+            )
         ]
         secret = {key: base64.b64encode(word.encode()).decode() for key, word in new_passwords().items()}
         facts = [
@@ -96,8 +109,17 @@ class Stage:
         """What is on those of each machine."""
         (self.directory / "volumes").write_text("".join(f"volume {line}\n" for line in lines))
 
-    def pods(self, change: Callable[[dict[str, Any]], Any]) -> None:
-        self._change("pods", change)
+    def delete(self, region: str, *names: str) -> None:
+        """These pods, StatefulSets and Deployments; without names, all of the region."""
+        found = json.loads((self.directory / "pods").read_text())["items"]
+        there = [each for each in found if each["metadata"]["namespace"] == region]
+        gone = [each for each in there if not names or each["metadata"]["name"] in names]
+        (self.directory / "pods").write_text(json.dumps({"items": [each for each in found if each not in gone]}))
+
+    def update(self, region: str, name: str, part: str, **values: Any) -> None:
+        """The spec or status of a pod, StatefulSet or Deployment."""
+        wanted = self._object("", name, namespace=region)["metadata"]
+        self._change("pods", lambda each: each["metadata"] == wanted and each[part].update(values))
 
     def cordon(self, machine: str) -> None:
         spec = {"unschedulable": True}
@@ -160,6 +182,7 @@ def test_without_its_control_plane_every_server_is_unreachable_but_the_cluster_i
     assert status.running
     assert {node.state for node in status.nodes} == {"unreachable"}
     assert "x-control-plane" in status.nodes[0].detail
+    assert "clients reach all servers through the ports of the control plane" in status.remedy
 
 
 def test_of_a_machine_that_is_lost_with_its_data_it_says_what_then_works(stage: Stage) -> None:
@@ -172,7 +195,7 @@ def test_of_a_machine_that_is_lost_with_its_data_it_says_what_then_works(stage: 
 def test_a_small_cluster_that_cannot_be_asked_has_lost_no_machine(stage: Stage) -> None:
     stage.kubectl("exit 1")
     stage.machines(dict.fromkeys(NAMES[:-1], "running"))
-    assert Kind("x").status().remedy == "`pghc up --backend kind` starts again what is missing."
+    assert Kind("x").status().remedy.endswith(UP)
     stage.machines(dict.fromkeys(NAMES[1:], "running"))
     assert Kind("x").status().remedy.startswith("x-control-plane is lost")
 
@@ -231,6 +254,95 @@ def test_where_all_machines_are_stopped_the_servers_are_stopped(stage: Stage) ->
     stage.machines(dict.fromkeys(NAMES, "exited"))
     assert not (status := Kind("x").status()).running
     assert {node.state for node in status.nodes} == {"stopped"}
+
+
+# Whether waiting helps
+
+WAIT, UP = "Kubernetes restarts them by itself", "`pghc up --backend kind` starts again what is missing."
+
+
+@pytest.fixture
+def answering(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> Stage:
+    """Every server and gateway answers while its pod runs."""
+
+    def gateway(access: Access, region: str, *_: object, **__: object) -> list[dict[str, Any]]:
+        if not causes.pod_of(access.get("pods"), region, "gateway"):
+            raise ClusterError("refused")
+        return [{"source": region, "target": "", "delay_ms": 1, "nominal_ms": 1, "state": "open"}]
+
+    monkeypatch.setattr(looking, "probe", lambda *_: (True, ""))
+    monkeypatch.setattr(looking, "is_forked", lambda _: False)
+    monkeypatch.setattr(Access, "gateway", gateway)
+    return stage
+
+
+def silent(status: Status) -> dict[str, str]:
+    return {node.name: node.detail for node in status.nodes if not node.accessible} | dict(status.silent_gateways)
+
+
+def test_status_says_to_wait_for_pods_that_kubernetes_creates_again(answering: Stage) -> None:
+    assert Kind("x").status().healthy
+    answering.delete("eu-west", "replica-2", "gateway-7")
+    status = Kind("x").status()
+    assert silent(status) == dict.fromkeys(("eu-west-replica-2", "eu-west-gateway"), "Kubernetes is starting it")
+    assert status.remedy.startswith(WAIT)
+
+
+def test_after_a_deleted_namespace_status_names_the_command_that_helps(answering: Stage) -> None:
+    answering.delete("us-east")
+    status = Kind("x").status()
+    assert set(silent(status).values()) == {"its StatefulSet is deleted", "its Deployment is deleted"}
+    assert status.remedy == UP
+
+
+@pytest.mark.parametrize(
+    ("owner", "left", "pod", "server"),
+    [
+        ("zookeeper", 0, "zookeeper-0", "zookeeper"),
+        ("replica", 1, "replica-2", "replica-2"),
+        ("api", 0, "api-7", "api"),
+    ],
+)
+def test_status_does_not_say_to_wait_for_a_server_that_was_scaled_away(
+    answering: Stage, owner: str, left: int, pod: str, server: str
+) -> None:
+    answering.update("eu-west", owner, "spec", replicas=left)
+    answering.delete("eu-west", pod)
+    status = Kind("x").status()
+    assert silent(status)[f"eu-west-{server}"].endswith(f"is scaled to {left}")
+    assert status.remedy == UP
+
+
+@pytest.mark.parametrize(
+    ("state", "detail"),
+    [
+        ({"containerStatuses": [], "conditions": [{"reason": "Unschedulable"}]}, "no machine or no volume"),
+        ({"containerStatuses": [{"state": {"waiting": {"reason": "ImagePullBackOff"}}}]}, "cannot start it"),
+    ],
+)
+def test_status_does_not_say_to_wait_for_a_pod_that_cannot_start(
+    answering: Stage, state: dict[str, Any], detail: str
+) -> None:
+    answering.update("eu-west", "primary-0", "status", **state)
+    status = Kind("x").status()
+    assert detail in silent(status)["eu-west-primary"]
+    assert status.remedy == UP
+
+
+def test_status_names_a_gateway_that_is_down(answering: Stage, capsys: pytest.CaptureFixture[str]) -> None:
+    answering.update("ap-south", "gateway", "spec", replicas=0)
+    answering.delete("ap-south", "gateway-7")
+    assert servers.put_status(Kind("x"), json=False) == 1
+    said = " ".join(capsys.readouterr().out.split())
+    assert "ap-south-gateway carries no traffic between the regions: its Deployment is scaled to 0" in said
+    assert "starts again what is missing" in said
+
+
+def test_while_kubernetes_does_not_answer_its_error_is_printed_once(stage: Stage) -> None:
+    stage.kubectl("echo 'The connection to the server was refused' >&2; exit 1")
+    status = Kind("x").status()
+    assert {node.detail for node in status.nodes} == {"Kubernetes does not answer"}
+    assert "The connection to the server was refused" in status.remedy
 
 
 # Volumes
@@ -343,7 +455,7 @@ kind.Kind("x").down()
 
 # Surroundings
 
-HOSTILE = ("KUBECONFIG", "KUBECTL_EXTERNAL_DIFF", "KUBERC", "KIND_EXPERIMENTAL_PROVIDER", "KIND_CLUSTER_NAME")
+HOSTILE = ("KUBECONFIG", "KUBECTL_EXTERNAL_DIFF", "KIND_EXPERIMENTAL_PROVIDER", "KIND_CLUSTER_NAME")
 HOSTILE += ("DOCKER_DEFAULT_PLATFORM", "DOCKER_API_VERSION", "DOCKER_BUILDKIT", "BASH_ENV", "ENV", "CDPATH", "GOFLAGS")
 HOSTILE += ("GREP_OPTIONS", "POSIXLY_CORRECT", "PGHOST", "PGSSLMODE", "PYTHONPATH", "PYTHONHOME", "JAVA_TOOL_OPTIONS")
 
@@ -351,7 +463,18 @@ HOSTILE += ("GREP_OPTIONS", "POSIXLY_CORRECT", "PGHOST", "PGSSLMODE", "PYTHONPAT
 def test_no_variable_reaches_docker_or_kubectl_that_is_not_listed(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in HOSTILE:
         monkeypatch.setenv(name, "/nowhere")
-    assert set(environment()) <= {*MEANT, "LC_ALL"}
+    assert set(environment()) <= {*MEANT, "LC_ALL", "KUBERC"}
+
+
+def test_the_users_kuberc_is_ignored_by_the_backends_and_in_lessons(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("KUBERC", "/of/the/user")
+    stage.kubectl('printf %s "$KUBERC"')
+    assert Kind("x").kubectl("delete") == clusters._run("get") == "off"
+    with patch.dict(os.environ):
+        open_backend("kind")
+        assert os.environ["KUBERC"] == "off"
 
 
 def meant(name: str) -> bool:
@@ -361,6 +484,8 @@ def meant(name: str) -> bool:
 
 
 def test_no_variable_reaches_what_a_script_starts_that_is_not_listed() -> None:
+    if not has_bash_5():
+        pytest.skip("the scripts need bash 5 and timeout")
     variables = dict.fromkeys(HOSTILE, "/nowhere")
     bash, env = shutil.which("bash"), shutil.which("env")
     assert bash
@@ -369,7 +494,7 @@ def test_no_variable_reaches_what_a_script_starts_that_is_not_listed() -> None:
     done = subprocess.run(command, env=variables | ours, capture_output=True, text=True, timeout=30, check=True)
     first, *rest = done.stdout.splitlines()
     assert first == "/a"
-    left = {line.split("=")[0] for line in rest} - {"PWD", "SHLVL", "OLDPWD", "_", "LC_ALL"}
+    left = {line.split("=")[0] for line in rest} - {"PWD", "SHLVL", "OLDPWD", "_", "LC_ALL", "KUBERC"}
     assert all(map(meant, left)), left
 
 

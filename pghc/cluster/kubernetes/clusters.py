@@ -141,9 +141,9 @@ class Clusters:
 
 
 def _run(*command: str) -> str:
-    """The output of kubectl with the user's own settings. Raises `NotRunning`."""
+    """The output of kubectl with the user's own kubeconfig. Raises `NotRunning`."""
     try:
-        return programs.output(["kubectl", *command], ANSWER, env=os.environ)
+        return programs.output(["kubectl", *command], ANSWER, env=os.environ | programs.NO_KUBERC)
     except ClusterError as error:
         remedy = error.remedy or "Does `kubectl config get-contexts` show your clusters?"
         raise NotRunning(error.what, remedy) from error
@@ -201,6 +201,7 @@ class Forward:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.DEVNULL,
                 text=True,
+                env=os.environ | programs.NO_KUBERC,
                 start_new_session=True,
             )
             self._guard = Guard(["/bin/sh", "-c", 'kill -s TERM -- "-$0"', str(process.pid)])

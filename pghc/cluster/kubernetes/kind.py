@@ -76,6 +76,7 @@ class Kind:
         path = [str(programs.SCRIPTS / "bin"), *before, str(programs.built())]
         os.environ["PATH"] = os.pathsep.join(dict.fromkeys(path))
         os.environ["KUBECONFIG"] = str(self.access.files / "kubeconfig")
+        os.environ.update(programs.NO_KUBERC)
 
     # Backend
 

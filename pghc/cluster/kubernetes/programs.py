@@ -26,6 +26,8 @@ ENDING = 60.0
 #: The environment variables that docker and kubectl get: where things are, and which engine to use.
 ENGINE = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_CERT_PATH", "DOCKER_TLS_VERIFY")
 MEANT = ("PATH", "HOME", "USER", "LOGNAME", "TMPDIR", "XDG_CONFIG_HOME", "XDG_RUNTIME_DIR", *ENGINE)
+#: kubectl reads the user's ~/.kube/kuberc whatever the kubeconfig is. With `delete --interactive` it deletes nothing.
+NO_KUBERC = {"KUBERC": "off"}
 #: Variables that act on bash before a script can remove them. The scripts remove all others themselves.
 BEFORE_BASH = ("BASH_ENV", "ENV", "SHELLOPTS", "BASHOPTS")
 
@@ -45,7 +47,8 @@ def built() -> Path:
 def environment() -> dict[str, str]:
     """The environment of docker and kubectl."""
     found = {name: os.environ[name] for name in MEANT if name in os.environ}
-    return found | {"PATH": os.pathsep.join([found.get("PATH", os.defpath), str(built())]), "LC_ALL": "C"}
+    path = os.pathsep.join([found.get("PATH", os.defpath), str(built())])
+    return found | NO_KUBERC | {"PATH": path, "LC_ALL": "C"}
 
 
 def output(

@@ -12,7 +12,9 @@ from contextlib import suppress
 
 from pghc.cluster import NodeStatus, State, Status, losses
 from pghc.cluster.kubernetes import access as reading
-from pghc.cluster.kubernetes.access import Access, Json
+from pghc.cluster.kubernetes import causes
+from pghc.cluster.kubernetes.access import Access
+from pghc.cluster.kubernetes.manifests import pod
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkStatus
@@ -23,6 +25,7 @@ from pghc.topology import Node
 GLANCE, LOOKING = 2.2, 4.6
 
 UP = "`pghc up --backend kind`"
+THROUGH = "On kind, clients reach all servers through the ports of the control plane's machine."
 
 
 def look(access: Access, patience: float = 1.0) -> Status:
@@ -40,7 +43,21 @@ def look(access: Access, patience: float = 1.0) -> Status:
             return _look(access, machines, pool, lambda: min(glance, max(end - time.monotonic(), 0.1)))
         except NotRunning as error:  # the topology is unknown, and a wrong guess would report a machine as lost
             regions = sum("-worker" in name.removeprefix(access.cluster) for name in machines)
-            return _unreachable(access, error.what, _remedy(access, regions, machines))
+            return _unreachable(access, *_without_kubernetes(access, error, regions, machines))
+
+
+def _without_kubernetes(
+    access: Access, error: NotRunning, regions: int, machines: Mapping[str, str]
+) -> tuple[str, str]:
+    """A few words for each server, and the remedy, which explains the cause once."""
+    control_plane, remedy = machine_names(access.cluster, 0)[0], _remedy(access, regions, machines)
+    if machines.get(control_plane) != "running":
+        return error.what, f"{remedy} {THROUGH}"
+    if isinstance(error.__cause__, ClusterError) and not _at_work(access):
+        said = error.__cause__.what.rstrip(".")
+        wait = "After a restart of the control plane, ask again in half a minute."
+        return "Kubernetes does not answer", f"{said[:1].upper()}{said[1:]}. {wait} Otherwise {remedy}"
+    return "Kubernetes does not answer" if error.__cause__ else error.what, remedy
 
 
 def _unreachable(access: Access, why: str, remedy: str) -> Status:
@@ -52,11 +69,11 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
     """``left``: seconds for a question that is asked now. Raises `NotRunning` when Kubernetes does not answer."""
     control_plane = machine_names(access.cluster, 0)[0]
     if (now := machines.get(control_plane, "gone")) != "running":
-        raise NotRunning(f"the machine {control_plane}, through which all others are reached, is {now}")
-    found = pool.submit(access.get, "pods", left()), pool.submit(access.get, "nodes", left())
+        raise NotRunning(f"the machine {control_plane} is {now}")
+    found = pool.submit(access.get, causes.KINDS, left()), pool.submit(access.get, "nodes", left())
     known, primaries = access.facts(left()), access.primaries(left())
     topology = known.topology
-    pods, nodes = found[0].result(), found[1].result()
+    objects, nodes = found[0].result(), found[1].result()
     hosts = {region: name for name, region in reading.regions(nodes).items()}
     joining = dict.fromkeys(set(topology.names) - hosts.keys(), "its machine has not joined the cluster yet")
     away = joining | reading.away(nodes, machines)
@@ -65,7 +82,7 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
     views = {region: known.view(region, primaries) for region in topology.names}
     looked = {region: pool.submit(access.on_disk, region, at, left()) for region, at in here.items()}
     used = {region: pool.submit(_memory, access, region, at, left()) for region, at in here.items()}
-    links = [pool.submit(_links, access, region, left()) for region in here]
+    links = {region: pool.submit(_links, access, region, left()) for region in here}
 
     disks = {region: each.result() for region, each in looked.items()}
     lacks = {name: lack for disk in disks.values() for name, lack in disk.lacks.items()}
@@ -75,12 +92,19 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
     }
     starting: set[str] = set()  # by Kubernetes, without any command
 
+    def cause(name: str, region: str, its_pod: str) -> str:
+        """What Kubernetes knows about a server or gateway that does not answer."""
+        detail, ends = causes.cause(objects, region, its_pod, hosts[region] if hosts[region] in cordoned else "")
+        if ends:
+            starting.add(name)
+        return detail
+
     def ask(first: Node) -> NodeStatus:
         node = losses.in_its_part(first, primaries[first.region])
         port = views[node.region].addresses[node.name].port
         if node.region in away:
             return NodeStatus(node.name, node.region, node.role, "unreachable", False, port, detail=away[node.region])
-        disk, found = disks[node.region], _pod_of(pods, first)
+        disk, found = disks[node.region], causes.pod_of(objects, node.region, _pod_name(first))
         state: State = reading.state(found) if found else "stopped"
         accessible, detail, lack = False, "", lacks.get(node.name, "")
         if state == "running":
@@ -95,21 +119,22 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
             state, detail = "stopped", "a fault keeps it down"
         elif node.name in disk.new:
             state, detail = "stopped", "not made yet"
-        elif (not found or "nodeName" not in found.get("spec", {})) and hosts[node.region] in cordoned:
-            detail = f"its machine {hosts[node.region]} is cordoned"
-        elif not found or _is_starting(found):
-            starting.add(node.name)
-            why = reading.waiting(found) if found else ""
-            detail = f"Kubernetes is starting it{f' ({why})' if why else ''}"
+        else:
+            detail = cause(node.name, node.region, _pod_name(first)) or detail
         memory = used[node.region].result().get(found["metadata"]["name"], 0) if found else 0
         at = found["metadata"]["name"] if found else "", hosts[node.region]
         return NodeStatus(node.name, node.region, node.role, state, accessible, port, None, memory, detail, lack, *at)
 
     servers = list(pool.map(ask, topology.nodes))
-    silent = {each.name for each in servers if not each.accessible}
+    gateways = {
+        f"{region}-gateway": cause(f"{region}-gateway", region, "gateway") or "it does not answer"
+        for region, each in links.items()
+        if not each.result()
+    }
+    silent = {each.name for each in servers if not each.accessible} | gateways.keys()
     if remedies:
         remedy = losses.summary(remedies.values())
-    elif silent and silent <= starting and not _at_work(access):
+    elif silent and silent - _cut_off(servers, gateways) <= starting and not _at_work(access):
         remedy = "Kubernetes restarts them by itself: ask again in some seconds."
     else:
         remedy = _remedy(access, len(topology.regions), machines, cordoned)
@@ -118,28 +143,22 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
         access.cluster,
         True,
         servers,
-        [link for each in links for link in each.result()],
+        [link for each in links.values() for link in each.result()],
         sum(sum(each.result().values()) for each in used.values()),
         remedy=remedy,
         forked=left() > 1 and is_forked([view for view in views.values() if view.primary() not in silent]),
+        silent_gateways=gateways,
     )
 
 
-def _pod_of(pods: Sequence[Json], server: Node) -> Json | None:
-    """The server's pod; while an API node's pod is replaced there are two, and the new one counts."""
-    found = [
-        each
-        for each in pods
-        if each["metadata"]["namespace"] == server.region and reading.is_pod_of(each["metadata"]["name"], server)
-    ]
-    return min(found, key=lambda each: "deletionTimestamp" in each["metadata"], default=None)
+def _pod_name(server: Node) -> str:
+    return "api" if server.role == "api" else pod(server)
 
 
-def _is_starting(found: Json) -> bool:
-    """Whether the pod is being replaced, or a container of it has not passed its startup probe."""
-    containers = reading.containers(found)
-    started = [each.get("started", True) and "running" in each.get("state", {}) for each in containers]
-    return "deletionTimestamp" in found["metadata"] or not started or not all(started)
+def _cut_off(servers: Sequence[NodeStatus], gateways: Collection[str]) -> set[str]:
+    """The running servers that may be silent only because these gateways are: they need ZooKeeper's quorum."""
+    needy = (each for each in servers if each.state == "running" and each.role in ("zookeeper", "api"))
+    return {each.name for each in needy} if gateways else set()
 
 
 def _memory(access: Access, region: str, machine: str, seconds: float) -> dict[str, int]:
@@ -192,7 +211,10 @@ def machine_names(cluster: str, regions: int) -> list[str]:
 
 def main() -> None:
     """For ``cluster/up.sh NAME``: a line for each server that does not answer. A busy machine gets more time here."""
-    for node in look(Access(sys.argv[1]), patience=10).nodes:
+    now = look(Access(sys.argv[1]), patience=10)
+    for name, why in now.silent_gateways.items():
+        sys.stdout.write(f"silent {name}: {why}\n")
+    for node in now.nodes:
         if not node.accessible:
             sys.stdout.write(f"{'lacks' if node.lack else 'silent'} {node.name}: {node.detail}\n")
 
