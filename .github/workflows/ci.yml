@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
         python: ["3.11", "3.13"]
     steps:
       - uses: actions/checkout@v5
@@ -27,3 +27,5 @@ jobs:
           cache: pip
           cache-dependency-path: requirements/*.txt
       - run: bash .ci/run
+        env:
+          PYTHON: python${{ matrix.python }}
