@@ -30,13 +30,13 @@ TOOLS = (
     "touch",
     "tee",
 )
-#: Seconds in which a script gets as far as it is to get, also on a busy machine; what stands in for kind takes longer.
+#: Seconds: for a script, also on a busy machine; for the stand-in of kind, which must take longer.
 WAIT, LONG = 120, 250
 TOOLS += ("printf", "realpath", "sed", "sleep", "sort", "tail", "timeout", "tr", "uname", "wc")
 
 
 class Machine:
-    """A PATH of its own, and a checkout whose scripts/venv.sh only notes in ``installs`` what it is asked for."""
+    """A PATH of its own, and a checkout whose scripts/venv.sh only writes its argument to ``installs``."""
 
     def __init__(self, directory: Path) -> None:
         if not has_bash_5():

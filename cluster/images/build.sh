@@ -47,7 +47,7 @@ build() { # build NAME DIRECTORY: an image tagged by the content of its build di
     say "building $image"
     docker build --quiet --network host "${proxies[@]}" --build-arg BASE="$base" --tag "$image" "$2" >/dev/null 2>"$cache/$1.log" ||
       { cat "$cache/$1.log" >&2; exit 1; }
-    # the nodes have their own copies, so the previous image can be removed. A tag that is no hash is the user's
+    # the nodes have their own copies, so the previous image can be removed. Our tags are hashes; others are the user's
     docker images "pghc/$1" --format '{{.Repository}}:{{.Tag}}' | grep -E ':[0-9a-f]{12}$' | grep -vx "$image" | xargs -r docker rmi >/dev/null 2>&1 || true
   fi
   echo "$image"

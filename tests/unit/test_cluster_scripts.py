@@ -238,7 +238,7 @@ def test_the_engine_says_that_it_was_installed_and_runs(machine: Machine, tmp_pa
 
 
 def complete(machine: Machine, *, paused: str = "", exited: str = "", load: str = "exit 0") -> Path:
-    """A cluster x with two regions, in which all servers answer. Returns the file with what is asked of docker."""
+    """A cluster x with two regions, in which all servers answer. Returns the log of docker's calls."""
     asked = machine.checkout / "asked"
     machine.has(
         "docker",

@@ -1,4 +1,4 @@
-"""What `pghc lab --backend kind` gives to JupyterLab, and what it says at the end. JupyterLab is a stand-in."""
+"""The environment and the last line of `pghc lab --backend kind`. JupyterLab is a stand-in."""
 
 import os
 import shutil

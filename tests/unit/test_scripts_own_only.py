@@ -13,7 +13,7 @@ def machine(tmp_path: Path) -> Machine:
 
 
 def engine(machine: Machine, answers: str) -> Path:
-    """Stand-ins for docker and kind. Returns the file with what they are asked."""
+    """Stand-ins for docker and kind. Returns the log of their calls."""
     asked = machine.checkout / "asked"
     machine.has("docker", f'echo "docker $*" >> {asked}; case "$*" in {answers} info*) echo / ;; esac')
     machine.has("kind", f'echo "kind $*" >> {asked}; [ "$1" != create ]')

@@ -93,7 +93,7 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
     starting: set[str] = set()  # by Kubernetes, without any command
 
     def cause(name: str, region: str, its_pod: str) -> str:
-        """What Kubernetes knows about a server or gateway that does not answer."""
+        """Kubernetes' reason for the silence of a server or gateway."""
         detail, ends = causes.cause(objects, region, its_pod, hosts[region] if hosts[region] in cordoned else "")
         if ends:
             starting.add(name)
