@@ -8,10 +8,11 @@ from pathlib import Path
 
 from pghc.cli import interrupts, terminal
 from pghc.cluster import Backend, open_backend, replacing
+from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.local.fetch import cache
 from pghc.cluster.topologies import load
-from pghc.errors import BadInput, ClusterError
+from pghc.errors import BadInput
 from pghc.workload.runs import own_place
 
 
@@ -28,16 +29,18 @@ def up(topology: Path | None, durable: bool | None, backend: str, directory: Pat
 def down(cluster: Backend, purge: bool) -> None:
     interrupts.leaves("the cluster is stopped")
     said = "The cluster is stopped."
-    with suppress(ClusterError):  # a damaged cluster can be stopped, too
+    with suppress(Exception):  # a cluster is stopped in any state
         before = cluster.status()
         where = f"{before.backend} cluster in {before.directory}"
         said = f"The {where} is stopped." if before.running else f"No {where} was running."
+    absent = purge and isinstance(cluster, Embedded) and not ClusterDirectory(cluster.directory).holds_cluster()
     with interrupts.held(), terminal.bar("stopping the cluster"):
         cluster.down(purge=purge)
     terminal.note(said)
     if purge:
         runs = own_place("runs")
-        terminal.note(f"Its data is deleted. Histories of runs are kept in {runs}, downloads in {cache()}.")
+        deleted = "There is no cluster to delete." if absent else "Its data is deleted."
+        terminal.note(f"{deleted} Histories of runs are kept in {runs}, downloads in {cache()}.")
 
 
 def put_status(cluster: Backend, json: bool) -> int:

@@ -141,6 +141,12 @@ def _limit(number: float) -> int:
 
 #: How systems and servers word the cause of a failure, and what to do about it.
 REMEDIES = {
+    "could not create shared memory segment": "Each Postgres server takes a segment of shared memory, and this machine "
+    "has none left (macOS has 32). Stop another cluster, or raise `kern.sysv.shmmni` (on Linux `kernel.shmmni`).",
+    "database files are incompatible with server": "Another version of Postgres has written this data. Install that "
+    "version, or choose another --dir.",
+    'postgresql.auto.conf" contains errors': "Remove the setting that `alter system` has written to that file.",
+    "No locks available": "This file system has no locks. Choose a --dir on a local disk.",
     "No space left on device": "The disk is full. Free some space, or choose another --dir.",
     "Disk quota exceeded": "Your disk quota is used up. Free some space, or choose another --dir.",
     "Read-only file system": "Choose a --dir on a disk that can be written to.",

@@ -23,11 +23,12 @@ from typing import Any
 import psycopg
 
 from pghc.cluster import bootstrap, losses, settings
+from pghc.cluster.local import places
 from pghc.cluster.local.directory import Cluster
 from pghc.cluster.local.fetch import Tools
 from pghc.cluster.local.nameless import programs_for
 from pghc.cluster.local.prepared import is_whole, keep
-from pghc.cluster.local.processes import Command, Process, Processes, forget_shared_memory
+from pghc.cluster.local.processes import Command, Process, Processes, forget_shared_memory, runs_in
 from pghc.cluster.probes import ask_api, ask_zookeeper
 from pghc.cluster.settings import PORTS as PORTS
 from pghc.cluster.settings import SERVICES, ZooKeeperAddresses, first_service
@@ -205,13 +206,12 @@ class Deployment:
         return wan.address(region, node, service)
 
     def delete_data(self) -> None:
-        if self.data.exists():
-            shutil.rmtree(self.data)
+        places.delete_own_files(self.data)
 
     def make_data_directory(self) -> None:
         """Make an empty data directory that the servers' user owns."""
         self.delete_data()
-        self.data.mkdir(mode=0o700)
+        self.data.mkdir(mode=0o700, exist_ok=True)
         self._own(self.data)
         for node in self.nodes:
             if node.role == "zookeeper":
@@ -321,16 +321,14 @@ class Deployment:
         self._forget_old_process(directory)
 
     def _forget_old_process(self, directory: Path) -> None:
-        """Delete ``postmaster.pid`` if another process has its id now, as after a crash of the machine."""
-        with suppress(OSError, ValueError, IndexError):
-            lock = directory / "postmaster.pid"
-            pid = int(lock.read_text().split()[0])
-            command = Path(f"/proc/{pid}/cmdline")
-            if command.exists() and os.fsencode(directory) not in command.read_bytes():
-                lock.unlink()
+        """Delete ``postmaster.pid`` unless its server runs. A crash leaves it empty, or with another process's id."""
+        if not runs_in(directory):
+            forget_shared_memory(directory)
+            (directory / "postmaster.pid").unlink(missing_ok=True)
 
     def _write(self, path: Path, text: str) -> None:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
+            os.fchmod(file.fileno(), 0o600)  # libpq ignores passwords that others can read
             file.write(text)
         self._own(path)
 
@@ -570,7 +568,7 @@ class Deployment:
             if not process.running:
                 raise ClusterError(
                     f"{node.name} did not start (exit code {process.exit_code}); the end of its log:\n{tail(log)}",
-                    remedy(log) or MOVE_AWAY.format(self.data / node.name),
+                    remedy(log) or ("" if node.role == "api" else MOVE_AWAY.format(self.data / node.name)),
                     node=node.name,
                 )
             if loop.time() > deadline:

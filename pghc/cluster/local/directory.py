@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import fcntl
-import hashlib
 import json
 import os
 import secrets
-import shutil
 import signal
+import socket
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -19,8 +18,8 @@ from typing import IO, Any
 import psutil
 
 from pghc.cluster import topologies
+from pghc.cluster.local import places
 from pghc.cluster.local.launch import SUPERVISOR
-from pghc.cluster.local.processes import forget_shared_memory
 from pghc.cluster.surroundings import remedy
 from pghc.errors import ClusterError
 from pghc.topology import Credentials, Topology
@@ -28,6 +27,11 @@ from pghc.topology import Credentials, Topology
 SUPERVISOR_ONCE = "pghc.backends.supervisor"  # in clusters of format 1, which may still run
 FORMAT = 5
 DAMAGED = "It holds the passwords: restore it from a copy. Without one only `pghc down --purge` and a new cluster help."
+#: A running supervisor touches supervisor.json at this interval. Other machines take it for dead after the silence.
+BEAT_SECONDS = 3.0
+SILENCE_SECONDS = 60.0
+#: The beginning of cluster.json in every format.
+_HEAD = b'{\n "format": '
 
 
 @dataclass(frozen=True)
@@ -73,16 +77,70 @@ class ClusterDirectory:
     def log(self, node: str) -> Path:
         return self.logs / f"{node}.log"
 
+    # Whose the files are
+
+    def holds_cluster(self) -> bool:
+        """Whether cluster.json is ours, even if it is damaged. Without it, no file in the directory is ours."""
+        try:
+            text = self._cluster.read_bytes()
+        except (FileNotFoundError, NotADirectoryError, IsADirectoryError):
+            return False
+        except OSError as error:
+            raise _failed("read", self._cluster, error) from error
+        return b'"replicator_password"' in text or _HEAD.startswith(text.strip(b"\0")) or _is_empty_file(self.lock)
+
+    def check(self) -> None:
+        """Raise `ClusterError` if a cluster that starts here would use files that are not its own."""
+        taken = [path for path in (self.directory / "data", self._cluster) if os.path.lexists(path)]
+        if self.logs.is_file() or any(self.logs.glob("[!.]*")):
+            taken.append(self.logs)
+        if os.path.lexists(self.lock) and not _is_empty_file(self.lock):
+            taken.append(self.lock)
+        if os.path.lexists(self._supervisor) and "guard" not in self._saved_supervisor():
+            taken.append(self._supervisor)
+        if not self.holds_cluster():  # asked last, because another `up` writes cluster.json first
+            if taken:
+                raise ClusterError(
+                    f"{self.directory} holds no cluster, and already has {', '.join(path.name for path in taken)}, "
+                    "which a cluster would use; nothing was changed",
+                    "Choose a new or empty directory with --dir.",
+                )
+            return
+        if os.geteuid() == 0 and (owner := self._cluster.stat().st_uid):
+            raise ClusterError(
+                f"the cluster in {self.directory} belongs to user {owner}, who could not use it after root",
+                "Run pghc as that user, or choose another --dir.",
+            )
+
+    def check_data(self) -> None:
+        """Raise `ClusterError` if a cluster has been started here, and its servers would not get at their data."""
+        saved = _read(self._cluster) or {}
+        if saved.get("complete") and "data" in saved:
+            places.check_data(self.directory, Path(saved["data"]))
+
+    def check_machine(self) -> None:
+        """Raise `ClusterError` if another machine runs the cluster, as is possible in a shared home."""
+        saved = self._saved_supervisor()
+        machine = saved.get("machine", socket.gethostname())
+        if machine == socket.gethostname() or _supervisor_process(saved):  # a laptop's name changes with its network
+            return
+        with suppress(FileNotFoundError):  # not every file system shares locks between machines
+            if self.in_use() or abs(time.time() - self._supervisor.stat().st_mtime) < SILENCE_SECONDS:
+                raise ClusterError(
+                    f"the cluster in {self.directory} runs on the machine {machine}",
+                    "Stop it there, or choose another --dir. If that machine is off, try again in a minute.",
+                )
+
     # cluster.json
 
     def is_older(self) -> bool:
         """Whether an older version made the cluster: see `pghc.cluster.local.migration`."""
-        made = (_read(self._cluster) or {}).get("format")
+        made = (_read(self._cluster) or {}).get("format") if self.holds_cluster() else None
         return isinstance(made, int) and made < FORMAT
 
     def cluster(self) -> Cluster | None:
         """The settings of the cluster; None if this version has made none here yet. Raises `ClusterError`."""
-        saved = _read(self._cluster)
+        saved = _read(self._cluster) if self.holds_cluster() else None
         if saved is None or self.is_older():
             return None
         try:
@@ -94,7 +152,7 @@ class ClusterDirectory:
                 topologies.parse(saved["topology"], str(self._cluster)),
                 Credentials(**saved["credentials"]),
                 saved["replicator_password"],
-                Path(saved["data"]),
+                places.own_data(self.directory, Path(saved["data"])),
                 saved["complete"],
                 saved.get("primaries", {}),
                 saved.get("durable", False),
@@ -112,7 +170,7 @@ class ClusterDirectory:
                 zookeeper_password=secrets.token_urlsafe(24),
             ),
             secrets.token_urlsafe(24),
-            self._place_for_data(),
+            self.data() if self.cluster() else places.for_new_data(self.directory),
             complete=False,
         )
 
@@ -129,36 +187,36 @@ class ClusterDirectory:
                 "primaries": dict(cluster.primaries),
                 "durable": cluster.durable,
             },
+            durable=cluster.durable,
         )
-
-    def _place_for_data(self) -> Path:
-        inside = self.directory / "data"
-        if os.geteuid() != 0 or _passable_by_all(self.directory):
-            return inside
-        name = hashlib.sha256(str(self.directory).encode()).hexdigest()[:16]
-        return Path("/var/lib/pghc") / f"data-{name}"
 
     def data(self) -> Path:
         """Where the servers keep their data, also if cluster.json is damaged or of another version."""
         with suppress(ClusterError):
-            if saved := _read(self._cluster):
-                return Path(str(saved["data"])) if "data" in saved else self._place_for_data()
-        return self._place_for_data()
+            if "data" in (saved := _read(self._cluster) or {}):
+                return places.own_data(self.directory, Path(str(saved["data"])))
+        return places.guess_data(self.directory)
 
     def purge(self) -> None:
-        """Delete the files listed above, and the directory if nothing else is in it. Only while `locked`."""
+        """Delete the files listed above, and each directory in which nothing else is. Only while `locked`."""
+        if not self.holds_cluster():
+            return
+        folders = self.data(), self.logs
+        if link := next((folder for folder in folders if folder.is_symlink()), None):
+            raise ClusterError(
+                f"{link} is a link to {link.resolve()}, which another cluster may use; nothing was deleted",
+                "Remove the link, and its target if you do not need it. Then `pghc down --purge` deletes the rest.",
+            )
         try:
-            for path in (self.data(), self.logs):
-                for server in path.glob("*/postmaster.pid"):
-                    forget_shared_memory(server.parent)
-                if path.exists():
-                    shutil.rmtree(path)
-            for path in (self._supervisor, self._cluster, self.lock):
+            for folder in folders:
+                places.delete_own_files(folder)
+            for path in (_aside(self._supervisor), self._supervisor, _aside(self._cluster), self._cluster, self.lock):
                 path.unlink(missing_ok=True)
-            if self.directory.exists() and not any(self.directory.iterdir()):
-                self.directory.rmdir()
         except OSError as error:
             raise _failed("delete", Path(error.filename or self.directory), error) from error
+        with suppress(OSError):  # it has other files, or is a link
+            if not self.directory.samefile(os.curdir):
+                self.directory.rmdir()
 
     # The lock and supervisor.json
 
@@ -176,13 +234,15 @@ class ClusterDirectory:
         try:
             return _read(self._supervisor) or {}
         except ClusterError as error:
-            if isinstance(error.__cause__, ValueError):  # damaged: the next supervisor writes it again
+            if isinstance(
+                error.__cause__, ValueError | IsADirectoryError
+            ):  # damaged: the next supervisor writes it again
                 return {}
             raise
 
     def in_use(self) -> bool:
         """Whether a supervisor has the lock, or the guard that ends the servers of a dead one."""
-        with suppress(FileNotFoundError, NotADirectoryError), open(self.lock) as lock:
+        with suppress(FileNotFoundError, NotADirectoryError, IsADirectoryError), open(self.lock) as lock:
             return not lock_within(0, lock, shared=True)
         return False
 
@@ -190,15 +250,30 @@ class ClusterDirectory:
     def locked(self, patience: float) -> Iterator[bool]:
         """Let no supervisor start while the block runs. Yields False if one still runs after ``patience`` seconds."""
         try:
-            lock = open(self.lock)  # noqa: SIM115 -- closed below
-        except (FileNotFoundError, NotADirectoryError):
+            # NFS gives an exclusive lock only for a file that is open for writing
+            lock = open(self.lock, "r+" if os.access(self.lock, os.W_OK) else "r")  # noqa: SIM115 -- closed below
+        except (FileNotFoundError, NotADirectoryError, IsADirectoryError):
             yield True
             return
         with lock:
             yield lock_within(patience, lock)
 
     def save_supervisor(self, state: Mapping[str, Any]) -> None:
-        _write(self._supervisor, state)
+        _write(self._supervisor, {**state, "machine": socket.gethostname()})
+
+    def is_locked_by(self, lock: IO[str]) -> bool:
+        """Whether this open file is still the directory's lock. It is not after the directory was moved or deleted."""
+        try:
+            return os.path.samestat(os.fstat(lock.fileno()), self.lock.stat())
+        except OSError as error:  # a network's file system may fail for a moment
+            return not isinstance(error, FileNotFoundError | NotADirectoryError)
+
+    def beat(self) -> bool:
+        """Show other machines that the supervisor lives. Returns False if supervisor.json must be written again."""
+        with suppress(OSError, ClusterError):
+            os.utime(self._supervisor)
+            return self._saved_supervisor().get("pid") == os.getpid()
+        return False
 
     def forget_supervisor(self) -> None:
         self._supervisor.unlink(missing_ok=True)
@@ -220,22 +295,22 @@ def lock_within(patience: float, lock: IO[str], *, shared: bool = False) -> bool
             if time.monotonic() > deadline:
                 return False
             time.sleep(0.02)
+        except OSError as error:
+            raise _failed("lock", Path(lock.name), error) from error
         else:
             return True
 
 
 def _supervisor_process(saved: Mapping[str, Any]) -> psutil.Process | None:
-    with suppress(psutil.Error):
+    with suppress(psutil.Error, TypeError, ValueError):
         process = psutil.Process(saved.get("pid", 0))
         if {SUPERVISOR, SUPERVISOR_ONCE} & {*process.cmdline()}:  # else another program has the id of a dead one
             return process
     return None
 
 
-def _passable_by_all(directory: Path) -> bool:
-    """Whether every user can reach files in ``directory``, which may not exist yet."""
-    directory = directory.resolve()
-    return all(step.stat().st_mode & 0o001 for step in (directory, *directory.parents) if step.exists())
+def _is_empty_file(path: Path) -> bool:
+    return path.is_file() and not path.stat().st_size
 
 
 def _read(path: Path) -> dict[str, Any] | None:
@@ -250,15 +325,22 @@ def _read(path: Path) -> dict[str, Any] | None:
     return saved if isinstance(saved, dict) else {}
 
 
-def _write(path: Path, data: Mapping[str, Any]) -> None:
+def _write(path: Path, data: Mapping[str, Any], *, durable: bool = False) -> None:
     """Write a file atomically, readable by its owner only."""
-    new = path.with_suffix(".new")
+    new = _aside(path)
     try:
         with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
             json.dump(data, file, indent=1)
+            if durable:
+                file.flush()
+                os.fsync(file)
         new.replace(path)
     except OSError as error:
         raise _failed("write", path, error) from error
+
+
+def _aside(path: Path) -> Path:
+    return path.with_name(f".pghc-new-{path.name}")
 
 
 def _failed(verb: str, path: Path, error: OSError) -> ClusterError:

@@ -6,6 +6,7 @@ This is the client side. A supervisor process owns the servers (see `pghc.cluste
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import signal
 import socket
@@ -140,11 +141,14 @@ class Embedded:
 
     def down(self, *, purge: bool = False) -> None:
         """Stop everything; ``purge``: delete its data, too. Raises `ClusterError`."""
+        self._files.check_machine()
         if supervisor := self._files.supervisor():
             with suppress(ClusterError):
                 self._ask("down")
             if owned := self._owned.pop(supervisor["key"], None):
                 owned.close()
+        if not self._files.holds_cluster() and not supervisor:  # programs that work in data/ are the user's
+            return
         for patience, force in ((20, signal.SIGTERM), (10, signal.SIGKILL), (20, None)):
             with self._files.locked(patience) as stopped:
                 if stopped:
@@ -162,6 +166,7 @@ class Embedded:
 
     def status(self) -> Status:
         """The current state of every server and link."""
+        self._files.check_machine()
         supervisor, cluster = self._files.supervisor(), self._files.cluster()
         topology = self.topology
         nodes = {node.name: node for node in nodes_to_run(topology)}
@@ -283,6 +288,8 @@ class Embedded:
     def _start_supervisor(self, progress: Progress) -> dict[str, Any]:
         surroundings.prepare()
         surroundings.check_limits()
+        self._files.check_machine()
+        self._files.check()
         tools = fetch.find_tools(progress, archive=self.archive)
         if self._files.in_use():  # servers are stopping, or a purge would delete the files written below
             progress("waiting until the earlier servers have ended")
@@ -291,13 +298,15 @@ class Embedded:
                 if supervisor := self._files.supervisor():
                     return supervisor
                 time.sleep(0.05)
+        if not migration.has_begun(self._files):
+            self._files.check_data()
         migration.set_aside(self._files, tools)
         cluster = self._cluster_to_start()
         if self.durable is not None:
             cluster = replace(cluster, durable=self.durable)
-        self._files.make(cluster.data)
         if not cluster.complete:
             self._check_space(cluster)
+        self._files.make(cluster.data)
         self._files.save(cluster)
         launch({"directory": str(self.directory), "tools": tools.to_json()}, ANSWER)
         deadline = time.monotonic() + ANSWER
@@ -322,7 +331,7 @@ class Embedded:
         return replace(cluster, topology=self._wanted)
 
     def _check_space(self, cluster: Cluster) -> None:
-        place = next(step for step in (cluster.data, *cluster.data.parents) if step.exists())
+        place = next(step for step in (cluster.data, *cluster.data.parents) if os.access(step, os.F_OK))
         needed = DISK_PER_SERVER * sum(1 for node in cluster.topology.nodes if node.role in ("primary", "replica"))
         free = shutil.disk_usage(place).free
         if free < needed:
@@ -356,6 +365,10 @@ class Embedded:
             raise ClusterError(f"the supervisor, process {supervisor['pid']}, is gone: {error}") from error
 
     def _not_running(self) -> NotRunning:
+        try:
+            self._files.check_machine()
+        except ClusterError as error:
+            return NotRunning(error.what, error.remedy)
         return NotRunning(f"no cluster runs in {self.directory}", "Start it with `pghc up`.")
 
     # Status of one node

@@ -49,7 +49,8 @@ class Older:
 
     @property
     def data(self) -> Path:
-        return Path(self.saved["data"])
+        saved = Path(self.saved["data"])
+        return self.directory / "data" if saved.parent.name == self.directory.name else saved  # also after a move
 
     @property
     def places(self) -> str:
@@ -76,6 +77,11 @@ def waiting(directory: Path) -> Older | None:
     return None
 
 
+def has_begun(files: ClusterDirectory) -> bool:
+    """Whether `set_aside` was interrupted, so that the older cluster's data may have moved already."""
+    return files.is_older() and any(files.directory.glob("format-*"))
+
+
 def set_aside(files: ClusterDirectory, tools: Tools) -> None:
     """Make room for a new cluster if there is one of an older format. Raises `ClusterError`, and then nothing moved."""
     cluster = files.directory / "cluster.json"
@@ -88,9 +94,9 @@ def set_aside(files: ClusterDirectory, tools: Tools) -> None:
                 "Stop it with `pghc down`, then `pghc up` carries its chain into a new cluster.",
             )
         saved = json.loads(cluster.read_text())
-        aside, data = files.directory / f"format-{saved['format']}", Path(saved["data"])
+        aside, data = files.directory / f"format-{saved['format']}", files.data()
         moved = aside / "data" if data.parent == files.directory else data.with_name(f"{data.name}-{aside.name}")
-        for _, directory in Older(aside, saved).primaries():
+        for _, directory in Older(aside, saved | {"data": str(data)}).primaries():
             _check_version(directory, tools)
         try:
             aside.mkdir(mode=0o711 if os.geteuid() == 0 else 0o700, exist_ok=True)
@@ -117,7 +123,7 @@ def _check_version(data: Path, tools: Tools) -> None:
 
 def carry(older: Older, views: Mapping[str, View], tools: Tools, progress: Progress) -> list[str]:
     """Apply the older cluster's chain to the new one; returns what the user should know. Raises `PghcError`."""
-    with open(older.pending) as lock:
+    with open(older.pending, "r+") as lock:
         if not lock_within(DUMP, lock) or not older.pending.exists():  # another `up` has done it
             return []
         chains = {}

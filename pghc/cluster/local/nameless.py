@@ -24,7 +24,7 @@ def programs_for(tools: Tools, place: Path) -> Iterator[Path]:
     if tools.uid is not None or _has_name(os.geteuid()):
         yield tools.postgres
     else:
-        with tempfile.TemporaryDirectory(dir=place) as temporary:
+        with tempfile.TemporaryDirectory(prefix="pghc-programs-", dir=place) as temporary:
             yield _copy(tools.postgres, Path(temporary))
 
 

@@ -52,7 +52,7 @@ def is_whole(path: Path) -> bool:
     except OSError:
         return False
     with suppress(OSError):  # of another user
-        os.utime(path, (time.time(), path.stat().st_mtime))  # Java refuses an archive whose jars have another mtime
+        os.utime(path, ns=(time.time_ns(), path.stat().st_mtime_ns))  # an archive depends on its jars' exact mtime
     return whole
 
 

@@ -299,6 +299,7 @@ def memory_of_trees(pids: Iterable[int]) -> dict[int, int]:
 
 def sweep(data: Path, patience: float = 10) -> list[int]:
     """Kill every server that works below ``data``. Returns the ids of remaining processes."""
+    data = data.resolve()  # as the kernel reports a process's directory
     deadline = time.monotonic() + patience
     while left := [process for process in psutil.process_iter(["name"]) if _works_below(process, data)]:
         if time.monotonic() > deadline:
@@ -318,7 +319,7 @@ def sweeping(data: Path) -> list[str]:
 def _works_below(process: psutil.Process, data: Path) -> bool:
     """Whether it is one of our servers, and not a shell in that directory."""
     with suppress(psutil.Error):
-        name = process.info["name"]
+        name = (process.info["name"] or "").lower()  # "Python" on macOS
         ours = name in ("postgres", "java", FORK_NAME)
         ours = ours or (name.startswith("python") and "pghc.api" in process.cmdline())
         return ours and process.status() != psutil.STATUS_ZOMBIE and Path(process.cwd()).is_relative_to(data)
@@ -343,15 +344,27 @@ def appending(log: Path) -> IO[bytes]:
     return file
 
 
-if __name__ == "__main__":
-    sweep(Path(sys.argv[1]))
+def runs_in(data: Path) -> bool:
+    """Whether the Postgres that ``postmaster.pid`` names runs in this data directory."""
+    with suppress(OSError, ValueError, IndexError, psutil.Error):
+        process = psutil.Process(int((data / "postmaster.pid").read_bytes().split()[0]))
+        return process.name() == "postgres" and data.samefile(process.cwd())
+    return False
 
 
 def forget_shared_memory(data: Path) -> None:
-    """Free the shared memory that a killed Postgres has left behind, before its data directory is deleted.
+    """Free the shared memory that a killed Postgres has left behind, before its ``postmaster.pid`` is deleted.
 
-    ``postmaster.pid`` contains its id.
+    That file has the memory's key and id. In a copy of the directory they are the original's, and after a restart of
+    the machine the id may be another program's.
     """
     with suppress(OSError, ValueError, IndexError):
-        number = int((data / "postmaster.pid").read_text().splitlines()[6].split()[1])
-        (_libc or ctypes.CDLL(None)).shmctl(number, IPC_RMID, None)
+        lines = (data / "postmaster.pid").read_bytes().splitlines()
+        key, number = map(int, lines[6].split())
+        libc = _libc or ctypes.CDLL(None)
+        if data.samefile(os.fsdecode(lines[1])) and libc.shmget(ctypes.c_int(key), ctypes.c_size_t(0), 0) == number:
+            libc.shmctl(number, IPC_RMID, None)
+
+
+if __name__ == "__main__":
+    sweep(Path(sys.argv[1]))

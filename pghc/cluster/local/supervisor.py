@@ -30,9 +30,9 @@ import psutil
 
 from pghc import errors
 from pghc.cluster import State, losses
-from pghc.cluster.local import processes
+from pghc.cluster.local import places, processes
 from pghc.cluster.local.deployment import Deployment, PortTakenError, is_free, together
-from pghc.cluster.local.directory import Cluster, ClusterDirectory, lock_within
+from pghc.cluster.local.directory import BEAT_SECONDS, Cluster, ClusterDirectory, lock_within
 from pghc.cluster.local.fetch import Tools
 from pghc.cluster.local.processes import Guard, Process, Processes
 from pghc.cluster.surroundings import remedy
@@ -135,6 +135,8 @@ class Supervisor:
         new = not self._cluster.complete
         if new:
             deployment.make_data_directory()
+        else:
+            places.restore_access(deployment.data, self._tools.uid)
         deployment.configure(wan)
         say("starting ZooKeeper" + ("; making the databases" if new else ""))
         await together([self._start_zookeeper(), self._start_databases(say, new=new)])
@@ -433,8 +435,8 @@ class Supervisor:
 
     # Requests
 
-    async def serve(self, ready: Callable[[dict[str, Any]], None]) -> None:
-        """Answer requests until `down`, a signal, or the end of the owner."""
+    async def serve(self, ready: Callable[[dict[str, Any]], None], at_home: Callable[[], bool] = lambda: True) -> None:
+        """Answer requests until `down`, a signal or the end of the owner, and while the directory is ``at_home``."""
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             loop.add_signal_handler(number, self._ending.set)
@@ -443,9 +445,14 @@ class Supervisor:
         self._remember()
         ready({"port": self._port})
         loop.call_later(ORDERS, lambda: None if self._wan or self._starting else self._ending.set())
-        await self._ending.wait()
-        with suppress(ClusterError):  # a full disk
-            self._remember()
+        while not self._ending.is_set():
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._ending.wait(), BEAT_SECONDS)
+            if not at_home():  # moved or deleted: `down` could not find these servers
+                self._ending.set()
+            elif self._ending.is_set() or not self._files.beat():
+                with suppress(ClusterError):  # a full disk
+                    self._remember()
         if self._starting:
             self._starting.cancel()
             await asyncio.wait([self._starting], timeout=20)
@@ -537,7 +544,7 @@ def main() -> None:
         return
     orders = json.loads(line)
     files = ClusterDirectory(Path(orders["directory"]))
-    with open(files.lock, "w") as lock:
+    with open(files.lock, "a") as lock:
         if not _hold(lock, files):
             _ready(files, {})
             return
@@ -547,9 +554,10 @@ def main() -> None:
         processes.sweep(cluster.data)
         guard = Guard(processes.sweeping(cluster.data), lock)
         try:
-            asyncio.run(_serve(files, cluster, Tools.from_json(orders["tools"]), guard))
+            asyncio.run(_serve(files, cluster, Tools.from_json(orders["tools"]), guard, lock))
         finally:
-            files.forget_supervisor()
+            if files.is_locked_by(lock):
+                files.forget_supervisor()
             guard.dismiss()
 
 
@@ -565,8 +573,8 @@ def _hold(lock: IO[str], files: ClusterDirectory) -> bool:
     return False
 
 
-async def _serve(files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard) -> None:
-    await Supervisor(files, cluster, tools, guard).serve(partial(_ready, files))
+async def _serve(files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard, lock: IO[str]) -> None:
+    await Supervisor(files, cluster, tools, guard).serve(partial(_ready, files), partial(files.is_locked_by, lock))
 
 
 def _ready(files: ClusterDirectory, message: dict[str, Any]) -> None:
