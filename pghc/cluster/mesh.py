@@ -160,7 +160,7 @@ def is_forked(views: Sequence[View]) -> bool:
         readers = [closing.enter_context(Reader(view, view.primary(), connections=1)) for view in views]
         last: dict[Reader, int] = {}
         for reader in readers:
-            with suppress(PghcError):
+            with suppress(PghcError, psycopg.ProgrammingError):  # its table was changed by hand
                 last[reader] = row.zk_id if (row := reader.last()) else 0
         held = set()
         for reader in last:
