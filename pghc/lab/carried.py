@@ -68,11 +68,13 @@ class Carried:
         """Create the tables unless they exist, and publish the first of them."""
         with primary.connection(f"make {self._name}", writes=True) as connection, connection.transaction():
             known = connection.execute("select to_regclass(%s) is not null", (f"public.{self._name}",)).fetchone()
-            if known == (True,):
+            if known != (True,):
+                connection.execute(self._definition.encode())
+                for table in self._tables:
+                    connection.execute(sql.SQL("grant select on public.{} to pghc").format(sql.Identifier(table)))
+            published = "select from pg_publication_tables where pubname = 'pghc' and tablename = %s"
+            if connection.execute(published, (self._name,)).rowcount:  # a repaired publication lacks it
                 return
-            connection.execute(self._definition.encode())
-            for table in self._tables:
-                connection.execute(sql.SQL("grant select on public.{} to pghc").format(sql.Identifier(table)))
             carried = sql.SQL(", ").join(map(sql.Identifier, self._columns))
             order = sql.SQL("alter publication pghc add table public.{} ({})")
             connection.execute(order.format(sql.Identifier(self._name), carried))
