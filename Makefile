@@ -7,6 +7,10 @@ unexport PYTHONDONTWRITEBYTECODE
 # Most of a test is waiting for messages between regions, so there are more processes than cores, each with its own cluster.
 # Even a cluster at rest uses the processor, so on two cores a sixth process costs more than it saves
 PROCESSES := 5
+# macOS has 32 segments of shared memory, and each cluster takes nine
+ifeq ($(shell uname -s),Darwin)
+PROCESSES := 2
+endif
 # Further arguments of pytest, such as a folder
 TESTS :=
 # The tests of `make test`, by their markers

@@ -51,7 +51,8 @@ def main() -> int:
         place.mkdir(parents=True, exist_ok=True)
         for picture in re.findall(r"\(pictures/([\w.-]+)\)", lesson.read_text()):
             (place / "pictures").mkdir(exist_ok=True)
-            shutil.copy(LESSONS / "pictures" / picture, place / "pictures")
+            if not (place / "pictures" / picture).exists():
+                shutil.copy(LESSONS / "pictures" / picture, place / "pictures")
         nbformat.write(source(lesson), place / lesson.name)  # last, so that an interrupted run starts again here
         made += 1
     sys.stdout.write(f"Made {made} assignments in {course}. Next, in there: nbgrader generate_assignment NN-....\n")

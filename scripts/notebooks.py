@@ -9,6 +9,7 @@ Execution times and paths of this machine are not stored. A hash tells which cel
 from __future__ import annotations
 
 import hashlib
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -70,6 +71,7 @@ def main() -> int:
         wrong = [f"{path.name}: {fault}" for path in paths for fault in faults(path)]
         sys.stdout.writelines(f"{each}. Run scripts/notebooks.py on it.\n" for each in wrong)
         return 1 if wrong else 0
+    os.environ["JUPYTER_PATH"] = f"{sys.prefix}/share/jupyter"  # this Python's kernel, before one of the user's
     for path in paths:
         run(path)
         sys.stdout.write(f"{path.name}\n")

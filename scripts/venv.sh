@@ -22,9 +22,18 @@ new_enough() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev
 # A stamp holds the checksum of the installed packages' lock. `all` includes `run`.
 locked() { cat requirements/"$1".txt pyproject.toml | cksum; }
 installed() { [ -f "$venv/.installed-$1" ] && [ "$(cat "$venv/.installed-$1")" = "$(locked "$1")" ]; }
-if { installed "$group" || { [ "$group" = run ] && installed all; }; } && "$venv/bin/python" -c '' 2>/dev/null; then exit 0; fi
 
-if ! { [ -x "$venv/bin/python" ] && new_enough "$venv/bin/python"; }; then
+# Where this script has made the environment, or nothing if it is the user's own. Its programs contain that path
+made_in=$(sed -n 's/^command = .* -m venv --without-pip --clear //p' "$venv/pyvenv.cfg" 2>/dev/null) || true
+moved=
+if [ -n "$made_in" ] && [ "$(cd "$made_in" 2>/dev/null && pwd -P)" != "$(cd "$venv" && pwd -P)" ]; then
+    moved=yes
+    if [ "$group" = run ] && [ -f "$venv/.installed-all" ]; then group=all; fi
+elif { installed "$group" || { [ "$group" = run ] && installed all; }; } && "$venv/bin/python" -c '' 2>/dev/null; then
+    exit 0
+fi
+
+if [ "$moved" ] || ! { [ -x "$venv/bin/python" ] && new_enough "$venv/bin/python"; }; then
     python=
     for candidate in ${PYTHON:-python3 python3.14 python3.13 python3.12 python3.11}; do
         if new_enough "$candidate"; then python=$candidate; break; fi
@@ -35,6 +44,12 @@ if ! { [ -x "$venv/bin/python" ] && new_enough "$venv/bin/python"; }; then
         say "Or name it: make demo PYTHON=/path/to/python3.12"
         exit 2
     fi
+    if [ -L "$venv" ] || { [ -z "$made_in" ] && [ -n "$(find "$venv" ! -type d 2>/dev/null | head -n 1)" ]; }; then
+        say "$venv is not a working environment of Python 3.11 or later, and PGHC did not make it there."
+        say "Nothing was changed. Move it away or delete it, then try again."
+        exit 2
+    fi
+    [ -z "$moved" ] || say "The checkout was moved or copied from ${made_in%/*}, so its environment is made again."
     say "Making ${venv##*/} with $("$python" --version)"
     if ! "$python" -m venv --clear --without-pip "$venv"; then
         say "The environment $venv could not be made. The lines above say why."

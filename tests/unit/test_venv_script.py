@@ -47,12 +47,46 @@ def test_without_any_python_the_message_says_so(checkout: Path) -> None:
 
 def test_a_finished_environment_is_not_made_again(checkout: Path) -> None:
     (checkout / ".venv/bin").mkdir(parents=True)
-    (checkout / ".venv/bin/python").symlink_to("/bin/true")
+    (checkout / ".venv/bin/python").symlink_to(shutil.which("true"))
     files = [checkout / "requirements/run.txt", checkout / "pyproject.toml"]
     locked = subprocess.run(["cksum"], input=b"".join(map(Path.read_bytes, files)), capture_output=True, check=True)
     (checkout / ".venv/.installed-run").write_bytes(locked.stdout)
     done = run(checkout, PYTHON="/bin/false")
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+
+
+def test_an_environment_of_the_user_is_not_deleted(checkout: Path) -> None:
+    (checkout / ".venv").mkdir()
+    (checkout / ".venv/pyvenv.cfg").write_text("version = 3.9.2\n")
+    done = run(checkout, PYTHON=sys.executable, PIP_NO_INDEX="1")
+    assert (done.returncode, (checkout / ".venv/pyvenv.cfg").read_text()) == (2, "version = 3.9.2\n")
+    assert "PGHC did not make it" in done.stderr
+
+
+def test_the_environment_of_a_moved_checkout_is_made_again_and_only_once(checkout: Path, tmp_path_factory) -> None:
+    (checkout / "requirements/run.txt").write_text("")
+    assert run(checkout, PYTHON=sys.executable).returncode == 0
+    moved = checkout.rename(tmp_path_factory.mktemp("place") / "new name")
+    done = run(moved, PYTHON=sys.executable)
+    assert done.returncode == 0, done.stderr
+    assert str(moved) in (moved / ".venv/bin/activate").read_text()
+    assert run(moved, PYTHON=sys.executable).stderr == ""
+
+
+def test_git_keeps_the_line_ends_of_scripts_whatever_autocrlf_says(checkout: Path) -> None:
+    shutil.copy(ROOT / ".gitattributes", checkout)
+    for command in (["init"], ["add", "."], ["checkout-index", "--all", "--prefix=clone/"]):
+        subprocess.run(["git", "-c", "core.autocrlf=true", *command], cwd=checkout, capture_output=True, check=True)
+    assert b"\r" not in (checkout / "clone/scripts/pghc.sh").read_bytes()
+
+
+@pytest.mark.parametrize(("system", "processes"), [("Darwin", 2), ("Linux", 5)])
+def test_the_tests_start_no_more_clusters_than_the_system_has_room_for(tmp_path: Path, system: str, processes: int):
+    (tmp_path / "uname").write_text(f"#!/bin/sh\necho {system}\n")
+    (tmp_path / "uname").chmod(0o755)
+    env = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    done = subprocess.run(["make", "-n", "slow"], cwd=ROOT, env=env, capture_output=True, text=True, check=True)
+    assert f"--numprocesses {processes} " in done.stdout
 
 
 def test_an_active_environment_that_has_the_packages_is_used_and_no_other_is_made(checkout: Path) -> None:
