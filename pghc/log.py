@@ -292,7 +292,11 @@ class Log:
             return position
 
     def tip(self, timeout: float | None = None) -> int:
-        """The last position given so far. Linearizable, because it begins with a `sync`."""
+        """The last position given so far.
+
+        A `sync` first lets our server catch up with its leader. That is not strictly linearizable, because a `sync`
+        asks no quorum: a leader that was just deposed can still answer.
+        """
         with self._guarded("read the log's tip", timeout) as deadline:
             self.client.sync_async(LOG).get(timeout=remaining(deadline))
             self._load(deadline)

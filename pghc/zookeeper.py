@@ -1,7 +1,7 @@
 """A client of ZooKeeper that reconnects after every failure, by kazoo.
 
 kazoo has no public way to see unanswered requests or to end a connection, so `Client` uses its ``_pending``,
-``_stopped`` and ``_connection``. It cures three faults:
+``_stopped``, ``_connection``, ``_queue`` and ``_call``. It cures four faults:
 
 * kazoo pings its server, and so notices a cut link, only while it has nothing to send. A busy client would wait for
   ever. A watchdog ends the connection when the oldest request has had no answer for the length of a session.
@@ -9,6 +9,8 @@ kazoo has no public way to see unanswered requests or to end a connection, so `C
   when a session has moved to another server: they drop the answer to the refused write, and still send the answer to a
   later read (`FinalRequestProcessor`, `NIOServerCnxn.handleWrite`). Here it counts as a broken connection.
 * If anything else ends the loop, another one begins, in a new session.
+* While kazoo reconnects, it queues requests, and writes a byte to a socket for each. When that socket is full, the
+  caller blocks beyond every time-out. Here a request is refused once `QUEUED` others wait for a connection.
 """
 
 from __future__ import annotations
@@ -24,6 +26,7 @@ from kazoo import exceptions as zk
 from kazoo.client import KazooClient
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.connection import ConnectionDropped, ConnectionHandler
+from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry
 from kazoo.security import make_digest_acl
 
@@ -35,6 +38,8 @@ from pghc.topology import Topology, View
 TICK = 0.5
 SHORTEST, LONGEST = 2 * TICK, 20 * TICK
 SESSION_SECONDS = 4.0
+#: Requests that may wait for a connection. On Linux, kazoo's socket is full after 278.
+QUEUED = 200
 
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection; our errors say more
 
@@ -86,6 +91,13 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
         except (AttributeError, OSError):
             return None
         return host, port
+
+    def _call(self, request: Any, async_object: Any) -> bool | None:
+        if self.client_state == KeeperState.CONNECTING and len(self._queue) >= QUEUED:
+            async_object.set_exception(zk.ConnectionLoss())
+            return False
+        sent: bool | None = super()._call(request, async_object)
+        return sent
 
     def _watch_over(self) -> None:
         oldest, since, session = None, time.monotonic(), self._session_timeout / 1000

@@ -248,7 +248,7 @@ class Users:
             except LOST as error:
                 if time.monotonic() > deadline:
                     raise self._unavailable() from error
-                time.sleep(0.05)  # kazoo refuses requests while it reconnects
+                time.sleep(0.05)  # the connection has broken, and the next request waits for a new one
             else:
                 self._refuse(holders)
                 return
