@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import sysconfig
 from pathlib import Path
 
 from pghc.cli import advice, copies, interrupts, terminal
@@ -16,6 +17,8 @@ from pghc.live.elsewhere import complete
 CORE = ("03-causality", "04-chain", "05-consensus", "06-total-order")
 #: With this configuration JupyterLab does not ask whether to fetch news. Its server has no option for that.
 SETTINGS = Path(__file__).parent / "jupyter"
+#: Jupyter's data in this environment, with the kernel that runs this Python.
+KERNELS = Path(sysconfig.get_path("data"), "share/jupyter")
 
 
 def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory: Path | None) -> None:
@@ -32,10 +35,9 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
     _say_where(copy, first)
     cluster, ours = terminal.attach(backend, directory)
     os.environ["PGHC_BACKEND"] = backend  # for the notebooks' kernels
-    os.environ["JUPYTER_CONFIG_PATH"] = os.pathsep.join(
-        filter(None, [os.environ.get("JUPYTER_CONFIG_PATH"), str(SETTINGS)])
-    )
-    still_runs = terminal.aimed("The cluster still runs: `pghc down` stops it.")  # while PATH is the user's own
+    os.environ["JUPYTER_CONFIG_PATH"] = _search_path(os.environ.get("JUPYTER_CONFIG_PATH"), str(SETTINGS))
+    # The user may have a kernel called python3 that belongs to another environment
+    os.environ["JUPYTER_PATH"] = _search_path(str(KERNELS), os.environ.get("JUPYTER_PATH"))
     try:
         if backend == "kind":  # its first lesson shows how the cluster is created
             terminal.say("The first cell of the lesson creates the cluster, or uses the one that runs.")
@@ -47,8 +49,6 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
         watch = complete("pghc watch", cluster)
         terminal.say(f"To watch it: lab.watch() in a notebook, or in another terminal\n`{watch}`")
         settings = jupyter(copy.directory, port, browser=browser, first=first)
-        # JupyterLab's terminals find `pghc`, although its environment was not activated
-        os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), str(Path(sys.executable).parent)])
         LabApp.launch_instance([f"--{name}={value}" for name, value in settings.items()])
     finally:
         interrupts.finish()  # JupyterLab catches the interruption, and returns
@@ -57,6 +57,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
             with interrupts.held(), terminal.bar("stopping the cluster"):
                 cluster.down()
         elif cluster.status().running:
+            still_runs = terminal.aimed("The cluster still runs: `pghc down` stops it.")
             interrupts.leaves(still_runs)
             if not interrupts.code:  # else the last line says it
                 terminal.say(still_runs)
@@ -66,10 +67,15 @@ def jupyter(lessons: Path, port: int, *, browser: bool, first: str = "00-tour.ip
     """JupyterLab's settings for one student on one machine: no news, no updates, no hints for administrators."""
     import zmq
 
+    path = _search_path(str(Path(sys.executable).parent), os.environ.get("PATH"))  # so a terminal finds pghc
     return {
         "ServerApp.ip": "127.0.0.1",
         "ServerApp.port": port,
         "ServerApp.root_dir": lessons.resolve(),
+        # The user's own settings may name other folders under each of these names
+        "ServerApp.preferred_dir": lessons.resolve(),
+        "FileContentsManager.root_dir": lessons.resolve(),
+        "FileContentsManager.preferred_dir": "",
         "ServerApp.open_browser": browser,
         "ServerApp.answer_yes": True,  # Ctrl-C stops it without a question
         "ServerApp.allow_root": os.geteuid() == 0,
@@ -80,10 +86,14 @@ def jupyter(lessons: Path, port: int, *, browser: bool, first: str = "00-tour.ip
         "LabApp.default_url": f"/lab/tree/{first}" if (lessons / first).exists() else "/lab",
         "LabApp.extension_manager": "readonly",
         # A login shell, the default without a terminal, would reset PATH and lose kubectl
-        "ServerApp.terminado_settings": {"shell_command": [os.environ.get("SHELL") or "sh"]},
+        "ServerApp.terminado_settings": {"shell_command": ["env", f"PATH={path}", os.environ.get("SHELL") or "sh"]},
         # Kernels warn about connections in plain text
         "KernelManager.transport_encryption": "auto" if zmq.has("curve") else "disabled",
     }
+
+
+def _search_path(*parts: str | None) -> str:
+    return os.pathsep.join(filter(None, parts))
 
 
 def _say_where(copy: copies.Copy, first: str) -> None:

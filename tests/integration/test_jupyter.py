@@ -1,0 +1,52 @@
+"""`pghc lab` works whatever the user has configured for another Jupyter."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import httpx
+import pytest
+
+from pghc.cli import lessons
+
+SETTINGS = """
+c.ServerApp.root_dir = c.FileContentsManager.root_dir = "/"
+c.ServerApp.preferred_dir = c.ContentsManager.preferred_dir = "/usr"
+"""
+
+
+@pytest.mark.timeout(600)  # the first start of JupyterLab compiles it
+def test_the_lab_opens_the_lessons_with_its_own_kernel_and_says_what_ctrl_c_leaves(cluster, tmp_path):
+    (tmp_path / "jupyter_server_config.py").write_text(SETTINGS)
+    (tmp_path / "kernels/python3").mkdir(parents=True)
+    stale = {"argv": ["/gone/python"], "display_name": "Old", "language": "python"}
+    (tmp_path / "kernels/python3/kernel.json").write_text(json.dumps(stale))
+    env = os.environ | dict.fromkeys(("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR"), str(tmp_path))
+    env |= {"JUPYTER_PREFER_ENV_PATH": "0", "PGHC_DIR": str(cluster.directory)}
+    command = [sys.executable, "-m", "pghc", "lab", tmp_path / "lessons", "--no-browser", "--port", "0"]
+    with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as lab:
+        try:
+            addresses = (re.search(r"(http://127.0.0.1:\d+)/\S*token=(\w+)", line) for line in lab.stdout)
+            address, token = next(filter(None, addresses)).groups()
+            with httpx.Client(base_url=address, params={"token": token}, timeout=120, trust_env=False) as jupyter:
+                assert jupyter.get("/api/contents/00-tour.ipynb").is_success
+                assert jupyter.post("/api/kernels", json={"name": "python3"}).is_success
+        finally:
+            lab.send_signal(signal.SIGINT)
+            said = lab.communicate(timeout=120)[0]
+    assert "The cluster still runs" in said
+    assert "Nothing is left" not in said
+
+
+def test_the_terminal_of_the_lab_finds_pghc(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", os.defpath)
+    monkeypatch.setenv("SHELL", "/bin/sh")
+    shell = lessons.jupyter(tmp_path, 0, browser=False)["ServerApp.terminado_settings"]["shell_command"]
+    found = subprocess.run(shell, input="command -v pghc", capture_output=True, text=True, check=False).stdout
+    assert Path(found.strip()) == Path(sys.executable).with_name("pghc")
