@@ -1,7 +1,7 @@
 """Ctrl-C in every command. The first one ends the command's work, and the command then cleans up: it closes, heals and
 deletes what it opened, broke or made. Another Ctrl-C does not end the clean-up. After `GRACE` seconds the process ends.
 
-SIGTERM and SIGHUP do the same.
+SIGTERM does the same, and so does SIGHUP unless `nohup` has started the command.
 """
 
 from __future__ import annotations
@@ -33,8 +33,10 @@ def install() -> None:
     """Handle signals from now on. For the main thread of a process that runs one command."""
     global _installed
     _installed = True
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, _signalled)
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, _signalled)
     signal.signal(signal.SIGALRM, _timer_expired)
 
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import signal
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 
@@ -55,3 +57,11 @@ def test_the_clean_up_after_a_lost_signal_has_its_time_out():
     done = run("Garbage", clean_up=100, grace=2)
     assert done.returncode == 130
     assert "did not end within 2 s" in done.stderr
+
+
+@pytest.mark.parametrize(("prefix", "code"), [(["nohup"], 0), ([], 129)])
+def test_a_closed_terminal_ends_a_command_unless_nohup_has_started_it(prefix, code):
+    program = "import signal; from pghc.cli import interrupts; interrupts.install(); signal.raise_signal(signal.SIGHUP)"
+    default = partial(signal.signal, signal.SIGHUP, signal.SIG_DFL)  # the tests themselves may run under nohup
+    command = [*prefix, sys.executable, "-c", program]
+    assert subprocess.run(command, capture_output=True, preexec_fn=default, timeout=90, check=False).returncode == code
