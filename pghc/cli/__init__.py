@@ -9,9 +9,10 @@ from typing import NoReturn
 
 def main() -> NoReturn:
     """Run the command line. Its modules take a moment to load, and Ctrl-C is heard from the first."""
-    from pghc.cli import interrupts
+    from pghc.cli import encodings, interrupts
 
     interrupts.install()
+    encodings.adapt()
     gc.set_threshold(50_000)  # imports create many objects and little garbage
     try:
         with interrupts.held():  # an exception amid an import may become another one

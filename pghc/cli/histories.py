@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 from typing import Any
 
 from pghc.cli import interrupts, terminal
+from pghc.cli.outputs import check_distinct, check_plain
+from pghc.cli.outputs import check_writable as check_writable
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError
 from pghc.faults.trials import trial
@@ -22,6 +23,7 @@ from pghc.writers import NAMES, writer_class
 def run(cluster: Backend, writer: str, seconds: float, nemesis: bool, seed: int, json: bool, **options: Any) -> int:
     """Let clients append, print what came of it, and return the verdict's exit code."""
     check_writable(options["history_path"])
+    check_plain(options["history_path"])
     _check_shared({name for _, name in assign(writer, cluster.topology.names)})
     interrupts.leaves(
         "what was appended stays in the chain, and no history is kept" + ("; all faults are healed" if nemesis else "")
@@ -96,6 +98,7 @@ def check(file: Path, edn: Path | None, shiviz: Path | None, json: bool) -> int:
         file = Path("/dev/stdin")
     for target in (edn, shiviz):
         check_writable(target)
+    check_distinct(file, edn, shiviz)
     with terminal.bar("judging the history"), ordered(file) as whole:
         verdict = check_events(history.read(whole))
         if edn:
@@ -107,9 +110,3 @@ def check(file: Path, edn: Path | None, shiviz: Path | None, json: bool) -> int:
     else:
         terminal.put_verdict(verdict)
     return verdict.exit_code
-
-
-def check_writable(path: Path | None) -> None:
-    """Refuse a file that cannot be written before the work, not after it. Raises `BadInput`."""
-    if path and not (path.parent.is_dir() and os.access(path if path.exists() else path.parent, os.W_OK)):
-        raise BadInput(f"{path} cannot be written", "Name a file in a directory that exists and is yours.")

@@ -89,7 +89,7 @@ def wrapped(text: str, console: Console, indent: str = "") -> str:
 
 def put_json(value: Any) -> None:
     """One JSON document, on one line of standard output."""
-    out.print(Text(json.dumps(value, ensure_ascii=False, default=str)))
+    out.print(Text(json.dumps(value, ensure_ascii=out.options.ascii_only, default=str)))
 
 
 def put_error(error: PghcError, *, write: bool = False) -> None:
@@ -198,7 +198,7 @@ def bar(what: str) -> Iterator[tuple[Progress, Any]]:
             return text
 
     columns = (
-        SpinnerColumn(),
+        SpinnerColumn("line" if err.options.ascii_only else "dots"),
         TextColumn("{task.description}"),
         BarColumn(bar_width=20),
         TimeElapsedColumn(),

@@ -97,7 +97,7 @@ def save_diagnostics(backend: Backend, run: Run, nemesis: Nemesis, seed: int) ->
     Only the newest `DIAGNOSTICS` of these directories are kept.
     """
     place = runs.own_place("diagnostics")
-    for old in sorted(place.iterdir())[: 1 - DIAGNOSTICS]:  # the names begin with the time
+    for old in sorted(place.glob("[0-9]*-[0-9]*-seed-*"))[: 1 - DIAGNOSTICS]:  # the names begin with the time
         shutil.rmtree(old, ignore_errors=True)
     directory = Path(tempfile.mkdtemp(prefix=time.strftime(f"%Y%m%d-%H%M%S-seed-{seed}-"), dir=place))
     report = {

@@ -5,12 +5,15 @@ from __future__ import annotations
 import gzip
 import os
 import re
+import shutil
 import zlib
 from codecs import BOM_UTF8
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from io import TextIOWrapper
 from json import detect_encoding
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import IO, Literal, cast
 
 from msgspec import DecodeError, Raw
@@ -121,10 +124,34 @@ def open_file(path: StrPath, mode: Literal["wb"] = "wb") -> IO[bytes]:
 
 
 @contextmanager
+def replacing(path: StrPath) -> Iterator[IO[bytes]]:
+    """As `open_file`, but the file appears only when it is complete. Raises `BadInput`.
+
+    A link stays a link, and an existing file keeps its mode. A device or a pipe is written to directly.
+    """
+    given, target = Path(path), Path(os.path.realpath(path))
+    special = given.absolute().parent in (Path("/dev"), Path("/dev/fd"))  # /dev/stdout may lead to an open file
+    try:
+        if special or (given.exists() and not given.is_file()) or not os.access(target.parent, os.W_OK):
+            with open_file(path) as file:
+                yield file
+            return
+        with TemporaryDirectory(prefix=".pghc-", dir=target.parent) as folder:
+            new = Path(folder, given.name)
+            with open_file(new) as file:
+                yield file
+            if target.exists():
+                shutil.copymode(target, new)
+            new.replace(target)
+    except OSError as error:
+        raise BadInput(f"{path} cannot be written: {error.strerror or error}") from error
+
+
+@contextmanager
 def text_file(out: StrPath | IO[str]) -> Iterator[IO[str]]:
     """A new text file, or the open file ``out``, which stays open."""
     if isinstance(out, str | os.PathLike):
-        with TextIOWrapper(open_file(out), encoding="utf-8") as file:
+        with replacing(out) as whole, TextIOWrapper(whole, encoding="utf-8") as file:
             yield file
     else:
         yield out

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import heapq
-import os
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from operator import itemgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -13,7 +12,7 @@ from tempfile import TemporaryDirectory
 from msgspec import DecodeError, Struct, ValidationError, json
 
 from pghc.errors import BadInput
-from pghc.verify.files import StrPath, lines, open_file
+from pghc.verify.files import StrPath, lines, replacing
 from pghc.verify.history import parse
 
 
@@ -23,14 +22,8 @@ def merge(paths: Iterable[StrPath], out: StrPath) -> None:
     An incomplete last line, as a killed program leaves it, is dropped. ``out`` appears only when it is complete. Raises
     `BadInput` for a line without a time or out of order.
     """
-    partial_file = Path(f"{os.fspath(out)}.partial{'.gz' if os.fspath(out).endswith('.gz') else ''}")
-    try:
-        with ExitStack() as stack:
-            file = stack.enter_context(open_file(partial_file))
-            file.writelines(line for _, line in heapq.merge(*map(_timed, paths), key=itemgetter(0)))
-        partial_file.replace(out)
-    finally:
-        partial_file.unlink(missing_ok=True)
+    with replacing(out) as file:
+        file.writelines(line for _, line in heapq.merge(*map(_timed, paths), key=itemgetter(0)))
 
 
 @contextmanager
