@@ -21,6 +21,7 @@ from pghc.errors import BadInput, Conflict
 from pghc.topology import View
 
 CURSOR = "select position, zk_id, hash, chain from pghc.cursor"
+ENTRIES = "select zk_id, node_id, hash from public.chain"
 
 
 class Cursor(NamedTuple):
@@ -76,7 +77,7 @@ class Database(ABC):
 
     def last(self, timeout: float | None = None) -> Row | None:
         """The entry with the greatest number on this server, even if entries before it are missing."""
-        query = "select * from public.chain order by zk_id desc limit 1"
+        query = f"{ENTRIES} order by zk_id desc limit 1"
         rows = self.rows(query, what="read the last entry", timeout=timeout)
         return Row(*rows[0]) if rows else None
 
@@ -84,7 +85,7 @@ class Database(ABC):
         """The entries numbered above ``after`` (or the last ``last`` ones), ascending, in one snapshot."""
         if last is not None:
             after = max((self.last() or Row(0, "", "")).zk_id - last, 0)
-        query = "select * from public.chain where zk_id > %s order by zk_id"
+        query = f"{ENTRIES} where zk_id > %s order by zk_id"
         yield from starmap(Row, self._stream("read the chain", query, after, batch=batch))
 
     def _stream(self, what: str, query: str, *parameters: Any, batch: int) -> Iterator[TupleRow]:
@@ -129,8 +130,8 @@ class Region(Database):
 
     def known(self, requests: Sequence[str], timeout: float | None = None) -> tuple[Cursor, dict[str, Row]]:
         """The cursor, and the rows of those ``requests`` that have one up to there. In one snapshot."""
-        query = """select c.position, c.zk_id, c.hash, c.chain, r.request_id::text, e.* from pghc.cursor c
-                   left join (pghc.request r join public.chain e using (zk_id))
+        query = """select c.position, c.zk_id, c.hash, c.chain, r.request_id::text, e.zk_id, e.node_id, e.hash
+                   from pghc.cursor c left join (pghc.request r join public.chain e using (zk_id))
                    on r.request_id = any(%b::text[]::uuid[]) and r.zk_id <= c.zk_id"""
         found = self.rows(query, list(requests), what="look up requests", timeout=timeout)
         return Cursor(*found[0][:4]), {row[4]: Row(*row[5:]) for row in found if row[4]}

@@ -9,7 +9,7 @@ create table public.chain (
     hash    text not null
 );
 
-create schema pghc;
+create schema if not exists pghc;
 
 -- The entry of each request and its log position, so a retry finds its first attempt. The row with zk_id 0 has no
 -- entry: its request id spells how the chain is ordered. "seen" is the time of arrival by this region's clock, and is
@@ -247,6 +247,6 @@ grant select, update on pghc.cursor to pghc;
 grant execute on function pg_replication_origin_session_setup, pg_replication_origin_session_reset,
     pg_replication_origin_xact_setup to pghc;
 -- Appliers of the log write under this origin, so subscriptions with origin = none do not replicate their rows again.
-select pg_replication_origin_create('log');
+select pg_replication_origin_create('log') where pg_replication_origin_oid('log') is null;
 
 create publication pghc for table public.chain, pghc.request (request_id, zk_id, position) with (publish = 'insert');

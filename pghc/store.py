@@ -28,7 +28,7 @@ from psycopg_pool import ConnectionPool, PoolClosed, PoolTimeout
 
 from pghc import terms
 from pghc.chain import Row
-from pghc.database import CURSOR, Database, Offence, Region
+from pghc.database import CURSOR, ENTRIES, Database, Offence, Region
 from pghc.database import Cursor as Cursor  # which other modules import from here
 from pghc.errors import Behind, Conflict, Indefinite, PghcError, Unavailable, WrongKind
 from pghc.terms import Follower
@@ -173,7 +173,9 @@ class Reader(Database):
             raise Conflict(f"{self.node}: {what}: refused, {_message(error)}", node=self.node) from error
         except (pg.UndefinedTable, pg.UndefinedFunction, pg.InvalidSchemaName) as error:
             raise Unavailable(
-                f"{self.node}: {what}: the database is not set up yet, nothing was done", node=self.node
+                f"{self.node}: {what}: {error.diag.message_primary}, nothing was done",
+                "`pghc status` shows whether the lab's own tables are complete",
+                node=self.node,
             ) from error
         except pg.OperationalError as error:
             self._suspect()
@@ -211,7 +213,11 @@ class Reader(Database):
             yield self
             return
         with self.connection("read in one snapshot") as connection, connection.transaction():
-            connection.execute("set transaction isolation level repeatable read, read only")
+            # The lock comes before the snapshot, because an older snapshot sees no rows after a new chain's TRUNCATE
+            connection.execute(
+                "set transaction isolation level repeatable read, read only;"
+                "lock table public.chain, pghc.request in access share mode"
+            )
             yield self._holding(connection)
 
     def _holding(self, connection: BoundedConnection | None) -> Self:
@@ -231,7 +237,7 @@ class Reader(Database):
 
         With ``prefix``, an entry above the watermark is left out, as in `recent`.
         """
-        query = """select e.* from pghc.request r join public.chain e using (zk_id)
+        query = """select e.zk_id, e.node_id, e.hash from pghc.request r join public.chain e using (zk_id)
                    where r.request_id = %s and (not %s or r.zk_id <= (select zk_id from pghc.cursor))"""
         rows = self.rows(query, request_id, prefix, what="look up a request")
         return Row(*rows[0]) if rows else None
@@ -245,7 +251,7 @@ class Reader(Database):
             with mark as materialized (select zk_id from pghc.cursor)
             select (select zk_id from mark), r.* from (values (true)) one
             left join lateral (
-                select * from public.chain c
+                select zk_id, node_id, hash from public.chain c
                 where c.zk_id > %s and (not %s or c.zk_id <= (select zk_id from mark))
                 order by c.zk_id desc limit %s) r on true
             order by r.zk_id"""
@@ -475,7 +481,7 @@ class Applier:
                 if cursor.rowcount != 1:
                     return False
                 early = self._early(cursor, new.zk_id, rows, requests)
-                with cursor.copy("copy public.chain from stdin") as copy:
+                with cursor.copy("copy public.chain (zk_id, node_id, hash) from stdin") as copy:
                     copy.write("".join([f"{n}\t{node}\t{h}\n" for n, node, h in rows if n not in early]))
                 with cursor.copy("copy pghc.request (request_id, zk_id, position) from stdin") as copy:
                     copy.write("".join([f"{request}\t{n}\t{at}\n" for request, n, at in requests if n not in early]))
@@ -497,7 +503,7 @@ class Applier:
         cursor.execute("delete from pghc.early where zk_id <= %s returning zk_id", (upto,))
         early = {zk_id for (zk_id,) in cursor.fetchall()}
         if early:
-            cursor.execute("select * from public.chain where zk_id = any(%s)", (list(early),))
+            cursor.execute(f"{ENTRIES} where zk_id = any(%s)", (list(early),))
             if others := {Row(*row) for row in cursor.fetchall()} - set(rows):
                 raise pg.UniqueViolation(f"the chain has another row than the log: {min(others)}")
             expected = {(request, zk_id) for request, zk_id, _ in requests if zk_id in early}

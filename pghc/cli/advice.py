@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 import sys
+from errno import EDQUOT, ENOSPC
 from pathlib import Path
 
 from pghc.errors import ClusterError
@@ -22,6 +23,23 @@ def aimed(text: str) -> str:
         return f"`{program()} {found[1]}{''.join(options)}`"
 
     return re.sub(r"`pghc ([^`]*)`", complete, text)
+
+
+def unexpected(error: Exception) -> ClusterError:
+    """The message for an error that no command has handled. Not all of them are defects of ours."""
+    import psycopg
+
+    from pghc.cluster.changes import REMEDY
+
+    if isinstance(error, psycopg.ProgrammingError | psycopg.InternalError | psycopg.IntegrityError) and error.sqlstate:
+        return ClusterError(
+            f"Postgres refused a statement: {error.diag.message_primary}",
+            f"`pghc status` shows whether the database was changed by hand. {REMEDY}",
+        )
+    if isinstance(error, OSError) and error.errno in (ENOSPC, EDQUOT):
+        return ClusterError(str(error), "Free some space, or set TMPDIR to a directory on another disk.")
+    what = f"unexpected {type(error).__name__}: {error}"
+    return ClusterError(what, "This is a defect of PGHC. PGHC_DEBUG=1 shows where it happened.")
 
 
 def lacking(what: str, error: ImportError, extra: str) -> ClusterError:

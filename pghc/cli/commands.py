@@ -15,8 +15,8 @@ from uuid import UUID
 
 import typer
 
-from pghc.cli import advice, interrupts
-from pghc.errors import BadInput, ClusterError, PghcError
+from pghc.cli import advice, interrupts, outputs
+from pghc.errors import BadInput, PghcError
 
 if TYPE_CHECKING:
     from pghc.cluster import Backend
@@ -560,6 +560,7 @@ def bench(
         import matplotlib  # noqa: F401  # the figure needs it
     except ImportError as error:
         raise advice.lacking("the bench", error, "lab") from error
+    outputs.check_distinct(topology, json, figure)
     given = {"--seconds": seconds, "--topology": topology, "--json": json, "--figure": figure}
     sys.argv = ["pghc bench", *(["--quick"] if quick else [])]
     sys.argv += [f"{option}={value}" for option, value in given.items() if value]
@@ -581,8 +582,7 @@ def main() -> NoReturn:
     except Exception as error:
         if os.environ.get("PGHC_DEBUG"):
             raise
-        what = f"unexpected {type(error).__name__}: {error}"
-        _put_error(ClusterError(what, "This is a defect of PGHC. PGHC_DEBUG=1 shows where it happened."))
+        _put_error(advice.unexpected(error))
     if interrupts.code:
         from pghc.cli import terminal
 

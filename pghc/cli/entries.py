@@ -14,7 +14,7 @@ from pghc.errors import Indefinite, PghcError, Unavailable
 from pghc.store import Primary, Store
 from pghc.topology import View
 from pghc.verify.audit import audit, audit_regions
-from pghc.verify.verdict import Verdict
+from pghc.verify.verdict import Verdict, counted
 from pghc.workload.lease import Users
 from pghc.writers import check_name, open_writer
 
@@ -138,6 +138,6 @@ def verify(cluster: Backend, region: str | None, last: int | None, json: bool) -
         terminal.put_json(whole.to_dict() | {"regions": {name: verdict.to_dict() for name, verdict in each.items()}})
     else:
         for name, verdict in each.items():
-            terminal.say(f"{name}: {verdict.word}, {verdict.checked.get('entries', 0)} entries")
+            terminal.say(f"{name}: {verdict.word}, {counted(verdict.checked.get('entries', 0))}")
         terminal.put_verdict(whole, names)
     return whole.exit_code

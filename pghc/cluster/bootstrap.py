@@ -46,7 +46,8 @@ async def make_schema(connection: Connection) -> None:
 async def streams(connection: Connection, *, replicas_only: bool = False) -> int:
     """How many servers read this one's log now: its replicas, and the other regions' primaries."""
     query = """select count(*) from pg_stat_replication r join pg_replication_slots s on s.active_pid = r.pid
-               where r.state = 'streaming' and (s.slot_type = 'physical' or not %s)"""
+               where r.state = 'streaming'
+               and (s.slot_type = 'physical' or (not %s and s.database = current_database()))"""
     cursor = await connection.execute(query, (replicas_only,))
     row = await cursor.fetchone()
     return int(row[0]) if row else 0

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 import psycopg
 
-from pghc.cluster import settings
+from pghc.cluster import changes, settings
 from pghc.store import BoundedConnection, complete
 from pghc.topology import Address, Node, View
 
@@ -89,14 +89,19 @@ def _ask_postgres(node: Node, view: View, seconds: float) -> str:
         if node.role == "replica":
             row = connection.execute("select count(*) from pg_stat_wal_receiver where pid is not null").fetchone()
             return "reads its primary's log" if row and row[0] else "has lost its primary"
-        row = connection.execute("select count(pid), count(distinct subid) from pg_stat_subscription").fetchone()
+        row = connection.execute(_AT_WORK).fetchone()
+        changed = changes.in_schema(connection)
         kept = connection.execute(_KEPT, (KEPT << 20,)).fetchall()
     detail = f"{row[0]} of {row[1]} subscriptions at work" if row else ""
-    return "; ".join([detail, *(_kept(*each) for each in kept)])
+    by_hand = [f"changed by hand: {changes.summary(changed)}"] if changed else []
+    return "; ".join([detail, *by_hand, *(_kept(*each) for each in kept)])
 
 
+_AT_WORK = """select count(pid), count(distinct subid) from pg_stat_subscription join pg_subscription s on s.oid = subid
+              where subdbid = (select oid from pg_database where datname = current_database())"""
 _KEPT = """select slot_name, wal_status = 'lost', (pg_current_wal_lsn() - restart_lsn)::bigint >> 20
-           from pg_replication_slots where wal_status = 'lost' or pg_current_wal_lsn() - restart_lsn > %s
+           from pg_replication_slots where (wal_status = 'lost' or pg_current_wal_lsn() - restart_lsn > %s)
+           and (database is null or database = current_database())
            order by slot_name"""
 
 

@@ -15,11 +15,11 @@ from operator import itemgetter
 from typing import Literal
 
 from pghc.chain import Row
-from pghc.database import Database, open_primary
+from pghc.database import ENTRIES, Database, open_primary
 from pghc.errors import ClusterError, Unavailable
 from pghc.topology import View
 from pghc.verify.hashchain import verify_chain
-from pghc.verify.verdict import Anomaly, Verdict
+from pghc.verify.verdict import Anomaly, Verdict, counted
 
 #: Seconds that a gap may last: longer than the slowest link, or the recovery of a writer.
 SETTLE_SECONDS = 3.0
@@ -60,6 +60,8 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
         if invalid := _first_that_is(False, each):
             return invalid, each
         anomaly = _first_difference(reached)
+        if anomaly and len({now.cursor().chain for now, _, _ in judged}) > 1:
+            return Verdict(None, "a new chain has begun in some regions, and not yet in all"), each
     if anomaly:
         return Verdict(False, anomaly.explanation, (anomaly,), {"fork": 1}), each
     if unknown := _first_that_is(None, each):
@@ -67,7 +69,7 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
     count = max(verdict.checked["entries"] for verdict in each.values())
     ends = dict(zip(views, (end for end, _ in reached), strict=True))
     behind = "".join(f"; {name} is behind, at entry {end}" for name, end in ends.items() if end < max(ends.values()))
-    return Verdict(True, f"{count} entries, every link holds, {len(each)} regions agree{behind}"), each
+    return Verdict(True, f"{counted(count)}, every link holds, {len(each)} regions agree{behind}"), each
 
 
 @contextmanager
@@ -103,7 +105,7 @@ def _verdict(now: Database, anchor: int, count: int, offends: bool) -> Verdict:
     if not count:
         return Verdict(None, "the chain is empty, there is nothing to verify", checked={"entries": 0, "links": 0})
     if not offends:
-        return Verdict(True, f"{count} entries, every link holds", checked={"entries": count, "links": count})
+        return Verdict(True, f"{counted(count)}, every link holds", checked={"entries": count, "links": count})
     after = _entry(now, anchor, "<=")  # if it is missing, the entry after it is the anomaly
     verdict = verify_chain(now.chain(after=anchor), after=after, whole=after is None)
     if verdict.valid:
@@ -165,6 +167,6 @@ def _entry(
     reader: Database, zk_id: int, comparison: Literal["=", "<="] = "=", timeout: float | None = None
 ) -> Row | None:
     """The entry with this number, or with "<=" the last one up to it."""
-    query = f"select * from public.chain where zk_id {comparison} %s order by zk_id desc limit 1"  # noqa: S608  # literals
+    query = f"{ENTRIES} where zk_id {comparison} %s order by zk_id desc limit 1"
     rows = reader.rows(query, zk_id, what=f"read entry {zk_id}", timeout=timeout)
     return Row(*rows[0]) if rows else None

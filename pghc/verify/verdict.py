@@ -174,3 +174,8 @@ def count(number: int, noun: str) -> str:
 
 def tally(counts: Mapping[str, int]) -> str:
     return ", ".join(f"{number:,} {kind}" for kind, number in counts.items())
+
+
+def counted(entries: int) -> str:
+    """A number of entries without separators, because scripts read these lines."""
+    return "1 entry" if entries == 1 else f"{entries} entries"

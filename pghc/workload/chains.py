@@ -8,10 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from psycopg import ProgrammingError
 from psycopg.rows import TupleRow
 
 from pghc.chain import Row
+from pghc.cluster import changes, remaking
 from pghc.cluster.mesh import reset, subscriber
+from pghc.database import ENTRIES
 from pghc.errors import Indefinite, PghcError, Unavailable
 from pghc.mutex import Mutex
 from pghc.sequencer import Sequencer
@@ -26,7 +29,8 @@ def begin_chain(views: Sequence[View], ordering: str | None = None) -> None:
     """Begin an empty chain in all regions, for writers with this ``ordering`` (None: its first writer decides).
 
     An entry of the log marks its beginning, so each append belongs either to the old chain or to the new one. Later
-    appends to the old chain are refused, or indefinite. Errors after this log entry are `Indefinite`.
+    appends to the old chain are refused, or indefinite. Errors after this log entry are `Indefinite`. Changes
+    that a user has made by hand to the lab's tables and their replication are undone.
     """
     central = next((view for view in views if view.region == view.topology.central), views[0])  # nearest to a quorum
     for view in views:  # wait for lost primaries before taking the lock, because their replacement needs it
@@ -38,10 +42,18 @@ def begin_chain(views: Sequence[View], ordering: str | None = None) -> None:
         ThreadPoolExecutor(1) as pool,  # an interrupt waits until all regions have begun
     ):
         now, positions = zip(*(_look(view, 5) for view in views), strict=True)  # a primary may have been replaced
-        pool.submit(_begin, now, ordering, max(positions), sequencer).result()
+        changed = changes.find(now)
+        remaking.check(now, changed)
+        pool.submit(_begin, now, ordering, max(positions), sequencer, changed).result()
 
 
-def _begin(views: Sequence[View], ordering: str | None, after: int, sequencer: Sequencer) -> None:
+def _begin(
+    views: Sequence[View],
+    ordering: str | None,
+    after: int,
+    sequencer: Sequencer,
+    changed: Sequence[changes.Changes] = (),
+) -> None:
     try:
         position = sequencer.begin_chain(after)
     except Indefinite as error:
@@ -49,6 +61,8 @@ def _begin(views: Sequence[View], ordering: str | None, after: int, sequencer: S
     try:
         if ordering:
             sequencer.ordering(position, ordering)
+        if any(changed):
+            remaking.remake(views, changed, position)
         reset(views, position)
         if ordering and ordering != "naive":  # which asks only its own database
             with Store(views[0]) as store:
@@ -64,7 +78,9 @@ def _begin(views: Sequence[View], ordering: str | None, after: int, sequencer: S
 def _look(view: View, timeout: float = 20) -> tuple[View, int]:
     """The view with the current primary, and the log position that this primary has settled."""
     with Primary(view, timeout=timeout, connections=1) as primary:
-        position = primary.cursor().position
+        position = 0
+        with primary.connection("read the cursor") as connection, suppress(ProgrammingError):  # changed by hand
+            [position] = connection.execute("select position::bigint from pghc.cursor").fetchone() or [0]
         return replace(view, primaries={**view.primaries, view.region: primary.node}), position
 
 
@@ -176,13 +192,14 @@ class _Region:
     def unconfirmed(self) -> list[str]:
         """The regions that have not confirmed this one's rows up to the marked end."""
         query = "select slot_name from pg_replication_slots where slot_type = 'logical' \
+                 and database = current_database() \
                  and (confirmed_flush_lsn is null or confirmed_flush_lsn < %s::pg_lsn)"
         if self.end is None:
             self.mark_end()
         return [subscriber(row[0]) for row in self.reader.rows(query, self.end, what="watch replication")]
 
     def holds(self, zk_id: int) -> list[TupleRow]:
-        return self.reader.rows("select * from public.chain where zk_id = %s", zk_id, what="read an entry")
+        return self.reader.rows(f"{ENTRIES} where zk_id = %s", zk_id, what="read an entry")
 
 
 def _behind(regions: Sequence[_Region], *, by_log: bool) -> dict[str, str]:

@@ -488,13 +488,13 @@ def test_what_cannot_be_promoted_or_rebuilt_is_refused(lossy: Embedded) -> None:
         lossy.lose("nobody")
 
 
-def test_a_cluster_of_another_version_says_so(lossy: Embedded) -> None:
+def test_up_names_a_table_that_is_missing(lossy: Embedded) -> None:
     view = lossy.view(lossy.topology.names[0])
     with connected(view, view.primary()) as connection:
         connection.execute("alter table pghc.term rename to other")
         try:
-            with pytest.raises(ClusterError, match="Another version of PGHC"):
-                lossy.up()
+            lossy.up()
+            assert f"{view.primary()} lacks table pghc.term" in lossy.news[0]
         finally:
             connection.execute("alter table pghc.other rename to term")
     lossy.up()

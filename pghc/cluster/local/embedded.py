@@ -20,7 +20,7 @@ from typing import Any, ClassVar
 
 from pghc import errors
 from pghc import topology as topologies
-from pghc.cluster import NodeStatus, Progress, Status, losses, replacement, surroundings
+from pghc.cluster import NodeStatus, Progress, Status, changes, losses, replacement, surroundings
 from pghc.cluster.local import fetch, migration, processes
 from pghc.cluster.local.deployment import nodes_to_run
 from pghc.cluster.local.directory import Cluster, ClusterDirectory
@@ -28,7 +28,7 @@ from pghc.cluster.local.launch import launch
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkState, LinkStatus
-from pghc.errors import ClusterError, NotRunning, PghcError
+from pghc.errors import ClusterError, NotRunning, PghcError, Unavailable
 from pghc.topology import Address, Node, Topology, View
 
 #: Seconds to wait for a supervisor's next line: while it starts servers, and after other requests.
@@ -129,15 +129,28 @@ class Embedded:
                         self._ask("repaired")
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
-            self.news = migration.carry(older, views, fetch.find_tools(progress), progress)
+            self.news += migration.carry(older, views, fetch.find_tools(progress), progress)
 
     def _repair(self, progress: Progress) -> None:
-        replacement.restore(self, progress)
-        if is_forked([self.view(name) for name in self.topology.names]):
+        changed = self._changed_by_hand()
+        if not any(each.schema for each in changed):
+            replacement.restore(self, progress)
+            changed = self._changed_by_hand() if changed and not self.lacking() else []  # or by a fail-over
+        self.news = [f"{each}. {changes.REMEDY}" for each in changed]
+        if any(each.schema for each in changed):  # replicas and API nodes may depend on what is missing
+            return
+        if changed or is_forked([self.view(name) for name in self.topology.names]):
             with suppress(ClusterError):  # an earlier version's supervisor does not know the question
                 self._ask("replicas", START)
         else:
             self._ask("streams", START)
+
+    def _changed_by_hand(self) -> list[changes.Changes]:
+        lacking = self.lacking()
+        views = [view for view in map(self.view, self.topology.names) if view.primary() not in lacking]
+        with suppress(Unavailable):  # an interrupted promotion, which `restore` completes
+            return [each for each in changes.find(views) if each]
+        return []
 
     def down(self, *, purge: bool = False) -> None:
         """Stop everything; ``purge``: delete its data, too. Raises `ClusterError`."""
