@@ -138,7 +138,7 @@ _SLOTS = "select slot_name from pg_replication_slots where slot_type = 'logical'
 class Changes:
     """How one primary differs from a new one. False if it does not.
 
-    ``schema``: each difference in words. ``subscriptions``: the names of those that are missing or changed.
+    ``schema``: each difference in words. ``subscriptions``: the missing or changed ones, by name.
     ``slots``: the regions that have no slot here.
     """
 

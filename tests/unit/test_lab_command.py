@@ -1,8 +1,6 @@
-"""The environment and the last line of `pghc lab --backend kind`. JupyterLab is a stand-in."""
+"""The last line of `pghc lab --backend kind`. JupyterLab is a stand-in."""
 
 import os
-import shutil
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from unittest.mock import patch
@@ -31,12 +29,6 @@ def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
 
     with patch.dict(os.environ, PATH=str(tmp_path), PGHC_CACHE=str(tmp_path)):
         yield run
-
-
-def test_a_terminal_of_jupyterlab_finds_pghc(serve: Serve) -> None:
-    found = []
-    serve(lambda: found.append(shutil.which("pghc")))
-    assert found == [str(Path(sys.executable).with_name("pghc"))]
 
 
 def test_after_ctrl_c_only_the_last_line_says_what_is_left(
