@@ -16,6 +16,7 @@ _NAMES = {
     "pghc.lab": ["exercises"],
     "pghc.lab.board": ["Board", "watch_chain"],
     "pghc.lab.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
+    "pghc.lab.database": ["Database"],
     "pghc.lab.lab": ["Lab"],
     "pghc.lab.lessons": [
         *("SequencedWriter", "judge", "judge_pages", "predict", "show_source", "skip_what_waits", "time_steps")

@@ -1,41 +1,13 @@
-"""The hash chain: entries, their hashes, and the successor of an entry. Pure.
-
-An entry's hash is the MD5 of its zk_id, the database node that accepted it and the hash of the entry before it, joined
-as text. MD5 is enough, because the chain proves order, not secrecy. The method is linked timestamping (Haber and
-Stornetta, 1991).
-"""
+"""The entries that follow the end of a chain. `pghc.core.chain` says what an entry and its hash are. Pure."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
-from hashlib import md5
-from importlib import import_module
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
-with suppress(ImportError):  # CPython's own is faster for short texts than OpenSSL's
-    md5 = import_module("_md5").md5
+from pghc.core.chain import NODE_ID, ROOT, Row, link
 
-#: The hash "before the first entry".
-ROOT = ""
-
-#: No two inputs join to the same text: zk_id ends at the first letter, where node_id begins, and the previous hash is
-#: either empty or the last 32 characters.
-NODE_ID = re.compile(r"[a-z][a-z0-9-]{0,30}")
-
-
-class Row(NamedTuple):
-    """One entry of the table ``chain``."""
-
-    zk_id: int
-    node_id: str
-    hash: str
-
-
-def link(zk_id: int, node_id: str, previous: str) -> str:
-    """The hash (32 hexadecimal digits) of entry ``zk_id`` accepted by ``node_id`` after one hashed ``previous``."""
-    return md5(f"{zk_id}{node_id}{previous}".encode(), usedforsecurity=False).hexdigest()
+__all__ = ["NODE_ID", "ROOT", "Last", "Row", "extend", "link", "successor"]
 
 
 class Last(Protocol):

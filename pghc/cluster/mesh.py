@@ -15,10 +15,14 @@ from pghc.errors import ClusterError, PghcError
 from pghc.store import Primary, Reader
 from pghc.topology import View
 
+#: The subscriptions of the current database. Postgres lists those of all databases, also of a user's own.
+SUBSCRIPTIONS = """(select s.oid, subname, subenabled, subslotname from pg_subscription s
+                    join pg_database d on d.oid = subdbid where datname = current_database())"""
+
 #: One statement, so that a process that was paused before it does not disable the subscriptions of a later chain.
-_DISABLE = """do $$ declare name text; begin
-    if (select chain <= {} from pghc.cursor) then
-        for name in select subname from pg_subscription loop
+_DISABLE = f"""do $$ declare name text; begin
+    if (select chain <= {{}} from pghc.cursor) then
+        for name in select subname from {SUBSCRIPTIONS} s loop
             execute format('alter subscription %I disable', name);
         end loop;
     end if;
@@ -138,7 +142,7 @@ def wait_for_mesh(views: Sequence[View], *, timeout: float = 20.0) -> None:
     """
     deadline = time.monotonic() + timeout
     query = "select count(*) from pg_stat_replication r join pg_replication_slots s on s.active_pid = r.pid \
-             where s.slot_type = 'logical' and r.state = 'streaming'"
+             where s.database = current_database() and r.state = 'streaming'"
     for view in views:
         with Primary(view, admin=True, timeout=timeout, connections=1) as store:
             while (streams := store.rows(query, what="watch replication")[0][0]) < len(views) - 1:
@@ -186,7 +190,7 @@ def subscriber(slot_name: str) -> str:
 
 
 def _subscriptions(store: Reader, which: str = "true") -> list[tuple[int, str]]:
-    query = f"select oid::bigint, subname from pg_subscription where {which} order by subname"  # noqa: S608  # our words
+    query = f"select oid::bigint, subname from {SUBSCRIPTIONS} s where {which} order by subname"
     rows = store.rows(query, what="list subscriptions")
     return [(row[0], row[1]) for row in rows]
 
@@ -196,7 +200,7 @@ def _end_workers(store: Reader) -> list[TupleRow]:
 
     Rows that a worker had not committed are sent again.
     """
-    query = """select pg_terminate_backend(s.pid) from pg_stat_subscription s join pg_subscription u on u.oid = s.subid
+    query = f"""select pg_terminate_backend(s.pid) from pg_stat_subscription s join {SUBSCRIPTIONS} u on u.oid = s.subid
                where s.pid is not null"""
     return store.rows(query, what="end replication workers")
 

@@ -8,6 +8,7 @@ from typing import Any, Self
 
 from psycopg import sql
 
+from pghc.cluster.mesh import SUBSCRIPTIONS
 from pghc.store import Primary, Reader
 from pghc.topology import View
 
@@ -81,9 +82,9 @@ class Carried:
 
     def _subscribe(self, primary: Reader) -> None:
         """Add the table to this region's subscriptions that do not have it yet."""
-        unaware = """select subname from pg_subscription s where not exists (
+        unaware = f"""select subname from {SUBSCRIPTIONS} s where not exists (
                          select from pg_subscription_rel r where r.srsubid = s.oid and r.srrelid = %s::regclass)"""
         with primary.connection(f"subscribe to {self._name}", writes=True) as connection:
-            for (name,) in connection.execute(unaware, (f"public.{self._name}",)).fetchall():
+            for (name,) in connection.execute(unaware.encode(), (f"public.{self._name}",)).fetchall():
                 order = "alter subscription {} refresh publication with (copy_data = false)"
                 connection.execute(sql.SQL(order).format(sql.Identifier(name)))

@@ -34,6 +34,7 @@ from pghc.cluster.mesh import wait_for_mesh
 from pghc.errors import NotRunning, PghcError, Unavailable
 from pghc.faults.injection import Faults
 from pghc.lab import losses, timeline
+from pghc.lab.database import Database
 from pghc.lab.writes import Message
 from pghc.store import Primary, Reader
 from pghc.topology import Topology, View
@@ -198,6 +199,13 @@ class Lab:
                 remedy = "`pghc status` says what it lacks; `pip install 'pghc[lab]'` installs what it is made of."
                 raise Unavailable(f"the API node of {region} takes no appends", remedy, node=name)
             yield client
+
+    def database(self, schema: str = "") -> Database:
+        """A database of your own on every primary, with the tables that the SQL in ``schema`` creates.
+
+        Use it in a ``with`` block, whose end drops it. Raises `BadInput`, `ClusterError`.
+        """
+        return Database(self.backend, schema)
 
     # Losing servers
 

@@ -5,9 +5,11 @@ from __future__ import annotations
 from contextlib import suppress
 
 from pghc import terms
+from pghc.cluster import databases
 from pghc.cluster.failover.joining import Side, drop_subscription, make_physical_slots, prepare, settle
 from pghc.cluster.failover.promotion import TooFarBehind, promote, truncated_to
 from pghc.cluster.failover.servers import Say, Servers, connected, value, zookeeper
+from pghc.cluster.mesh import SUBSCRIPTIONS
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.sequencer import APPLIED
 from pghc.store import Reader
@@ -96,8 +98,9 @@ def recreate_primary(servers: Servers, region: str, say: Say = lambda _: None) -
 def take_part(servers: Servers, region: str, node: str, say: Say) -> None:
     """Let a primary that was copied from another region replicate as its own region's, not as its donor."""
     with connected(servers.view(region), node) as connection:
-        for (name,) in connection.execute("select subname from pg_subscription").fetchall():
+        for (name,) in connection.execute(f"select subname from {SUBSCRIPTIONS} s".encode()).fetchall():
             drop_subscription(connection, name)
+    databases.detach_all([servers.view(name) for name in servers.topology.names], region)
     servers.restart(node)
     settle(servers, [region], say)
 

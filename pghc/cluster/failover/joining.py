@@ -13,7 +13,7 @@ import psycopg
 from psycopg import sql
 
 from pghc import terms
-from pghc.cluster import settings
+from pghc.cluster import databases, settings
 from pghc.cluster.failover.servers import (
     ANSWER,
     OTHER_SCHEMA,
@@ -25,7 +25,7 @@ from pghc.cluster.failover.servers import (
     value,
     zookeeper,
 )
-from pghc.cluster.mesh import reset, subscription
+from pghc.cluster.mesh import SUBSCRIPTIONS, reset, subscription
 from pghc.errors import ClusterError, PghcError
 from pghc.mutex import Mutex
 from pghc.sequencer import Sequencer
@@ -81,7 +81,8 @@ def settle_with(servers: Servers, regions: Sequence[str], client: Client, say: S
 
 def _install(servers: Servers, side: Side) -> None:
     """Make the node that the region's term names its primary, and let the replicas read from it."""
-    databases, node = servers.topology.region(side.region).databases, side.term.node
+    postgres = servers.topology.region(side.region).databases
+    node = side.term.node
     servers.appoint(side.region, node)
     try:
         with side.connected() as connection:
@@ -92,7 +93,7 @@ def _install(servers: Servers, side: Side) -> None:
             record = "update pghc.term set epoch = greatest(epoch + %s, %s)"
             connection.execute(record, (int(promoted), side.term.epoch))
             drop_subscription(connection, subscription(side.region))  # a copy of another region's primary has one
-            make_physical_slots(connection, [name for name in databases if name != node])
+            make_physical_slots(connection, [name for name in postgres if name != node])
     except ClusterError as error:
         if isinstance(error.__cause__, OTHER_SCHEMA):
             raise
@@ -101,9 +102,11 @@ def _install(servers: Servers, side: Side) -> None:
             f"`pghc up`, then `pghc promote {side.region}`",
             node=node,
         ) from error
-    for replica in databases:
+    for replica in postgres:
         if replica != node:
             _read_from(side.view, replica, side.term)
+    if promoted:
+        databases.detach_all([servers.view(name) for name in servers.topology.names], side.region)
 
 
 def attempt(what: Callable[..., None], arguments: tuple[Any, ...], say: Say) -> bool:
@@ -266,7 +269,7 @@ def _unbegun(views: Sequence[View]) -> int | None:
     for view in views:
         with connected(view, view.primary()) as connection:
             cursors.append(connection.execute("select position, chain from pghc.cursor").fetchone() or (0, 0))
-            disabled += value(connection, "select count(*) from pg_subscription where not subenabled") or 0
+            disabled += value(connection, f"select count(*) from {SUBSCRIPTIONS} s where not subenabled") or 0
     newest = max(chain for _, chain in cursors)
     with Sequencer(views[0]) as log:
         tip, position = log.tip(), min(position for position, _ in cursors)

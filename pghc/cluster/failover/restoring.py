@@ -13,6 +13,7 @@ from pghc.cluster import losses, settings
 from pghc.cluster.failover.copies import copy_replica, is_apart, take_part
 from pghc.cluster.failover.joining import attempt, begin, settle
 from pghc.cluster.failover.servers import Say, Servers, connected, value, zookeeper
+from pghc.cluster.mesh import SUBSCRIPTIONS
 from pghc.errors import ClusterError
 from pghc.topology import Region, View
 
@@ -82,12 +83,12 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
 
 def rejoin(servers: Servers, say: Say = lambda _: None) -> None:
     """Join a primary that has returned with the regions that were promoted or rebuilt meanwhile. Raises `PghcError`."""
-    query = "select count(*), count(*) filter (where subslotname ~ '^t[0-9]') from pg_subscription"
+    query = f"select count(*), count(*) filter (where subslotname ~ '^t[0-9]') from {SUBSCRIPTIONS} s"
     reached, amiss = [], False
     for name in servers.topology.names:
         view = servers.view(name)
         with suppress(ClusterError), connected(view, view.primary()) as connection:
-            subscriptions, of_later_terms = connection.execute(query).fetchone() or (0, 0)
+            subscriptions, of_later_terms = connection.execute(query.encode()).fetchone() or (0, 0)
             reached.append(name)
             amiss = amiss or bool(of_later_terms) or subscriptions < len(servers.topology.names) - 1
     if amiss:
@@ -99,7 +100,8 @@ def _lost_slots(view: View, primary: str) -> dict[str, bool]:
 
     The log provides what a region lacks; a replica is copied again.
     """
-    query = "select slot_name, slot_type = 'logical' from pg_replication_slots where wal_status = 'lost'"
+    query = """select slot_name, slot_type = 'logical' from pg_replication_slots
+               where wal_status = 'lost' and (slot_type = 'physical' or database = current_database())"""
     with connected(view, primary) as connection:
         return dict(connection.execute(query).fetchall())
 

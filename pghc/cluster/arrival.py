@@ -1,0 +1,110 @@
+"""Waits until the transactions of a user's own database have arrived everywhere, or can arrive no further."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from itertools import permutations
+from typing import NamedTuple
+
+from pghc.cluster.databases import slot, subscription
+from pghc.cluster.failover.servers import Connection, value
+from pghc.cluster.mesh import SUBSCRIPTIONS
+from pghc.errors import ClusterError
+from pghc.topology import Pair
+
+__all__ = ["Arrival", "conflicts", "wait"]
+
+#: A subscription has stopped if it fails this often without progress. A broken connection makes it fail once.
+FAILURES = 3
+#: The conflicts that stop a subscription. Postgres skips or overwrites in all others.
+FATAL = {"confl_insert_exists", "confl_update_exists", "confl_multiple_unique_conflicts"}
+POLL_SECONDS = 0.02
+
+
+@dataclass(frozen=True)
+class Arrival:
+    """What has not arrived, by link as (source, target). True if everything has.
+
+    ``held``: links that are held. ``stopped``: links that fail at a transaction again and again, with the conflicts
+    that Postgres reports. ``waiting``: links whose next entry waits for an entry on a held or stopped link.
+    """
+
+    held: tuple[Pair, ...]
+    stopped: Mapping[Pair, tuple[str, ...]]
+    waiting: tuple[Pair, ...]
+
+    def __bool__(self) -> bool:
+        return not (self.held or self.stopped or self.waiting)
+
+    def __repr__(self) -> str:
+        states = dict.fromkeys(self.held, "is held")
+        for link, names in self.stopped.items():
+            states[link] = f"has stopped: {', '.join(names) or f'the log of the primary of {link[1]} says why'}"
+        states |= dict.fromkeys(self.waiting, "waits for an earlier entry")
+        lines = [f"{source} -> {target} {state}" for (source, target), state in states.items()]
+        return "\n".join(lines) or "Everything has arrived."
+
+
+class Link(NamedTuple):
+    """One subscription, as its two primaries report it."""
+
+    confirmed: int  # bytes of the source's write-ahead log
+    enabled: bool
+    errors: int
+    in_trigger: bool
+
+
+def wait(name: str, primaries: Mapping[str, Connection], timeout: float) -> Arrival:
+    """Wait for everything that the ``primaries`` of database ``name`` have committed. Raises `ClusterError`."""
+    deadline = time.monotonic() + timeout
+    ends = {region: value(db, "select pg_current_wal_flush_lsn() - '0/0'") for region, db in primaries.items()}
+    progressed: dict[Pair, Link] = {}  # each link when it last made progress
+    before = None
+    while True:
+        links = {pair: _read(name, primaries, *pair) for pair in permutations(primaries, 2)}
+        for pair, link in links.items():
+            if pair not in progressed or link.confirmed > progressed[pair].confirmed:
+                progressed[pair] = link
+        held = [pair for pair, link in links.items() if not link.enabled]
+        behind = [pair for pair, link in links.items() if link.enabled and link.confirmed < ends[pair[0]]]
+        stopped = [pair for pair in behind if links[pair].errors >= progressed[pair].errors + FAILURES]
+        blocked = {target for _, target in held + stopped}
+        waiting = [pair for pair in behind if pair not in stopped and pair[1] in blocked and links[pair].in_trigger]
+        under_way = [pair for pair in behind if pair not in stopped + waiting]
+        if not under_way and (not waiting or waiting == before):  # twice, as a trigger may be about to wake up
+            reasons = {pair: tuple(sorted(FATAL & {*conflicts(primaries[pair[1]], pair[0])})) for pair in stopped}
+            return Arrival(tuple(held), reasons, tuple(waiting))
+        before = None if under_way else waiting
+        if under_way and time.monotonic() > deadline:
+            late = ", ".join(f"{source} -> {target}" for source, target in under_way)
+            raise ClusterError(f"transactions are still on their way after {timeout:g} s: {late}", "See `pghc status`.")
+        time.sleep(POLL_SECONDS)  # a slot sends no notification
+
+
+def conflicts(target: Connection, source: str) -> dict[str, int]:
+    """The conflicts that a primary has counted in the rows from ``source``. Postgres counts them since version 18."""
+    query = f"""select key, value::bigint from pg_stat_subscription_stats t join {SUBSCRIPTIONS} s on s.oid = t.subid,
+                jsonb_each_text(to_jsonb(t)) where s.subname = %s and key ~ '^confl_' and value <> '0' order by key"""
+    return dict(target.execute(query.encode(), [subscription(source)]).fetchall())
+
+
+def _read(name: str, primaries: Mapping[str, Connection], source: str, target: str) -> Link:
+    confirmed = value(
+        primaries[source],
+        "select confirmed_flush_lsn - '0/0' from pg_replication_slots where slot_name = %s and wal_status <> 'lost'",
+        slot(name, target),
+    )
+    query = f"""select subenabled, apply_error_count,
+                       exists (select from pg_stat_subscription w join pg_stat_activity using (pid)
+                               where w.subid = s.oid and wait_event = 'PgSleep')
+                from {SUBSCRIPTIONS} s join pg_stat_subscription_stats t on t.subid = s.oid where s.subname = %s"""
+    row = primaries[target].execute(query.encode(), [subscription(source)]).fetchone()
+    if confirmed is None or row is None:
+        raise ClusterError(
+            f"your database no longer replicates from {source} to {target}: a primary was replaced, or the link has "
+            f"fallen too far behind",
+            "You can still read it. To write, close it and create a new one.",
+        )
+    return Link(int(confirmed), *row)

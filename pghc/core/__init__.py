@@ -1,0 +1,46 @@
+"""Any SQL transaction, in one order on all Postgres primaries that replicate to each other.
+
+::
+
+    install(connection)                    # once on each primary: the table "chain" and its trigger
+    writer = Writer(Sequencer(zookeeper, "/shop/order"), "eu-west", connect)
+
+    with writer.transaction() as db:       # takes a number, and waits for every transaction before it
+        db.execute("update account set balance = balance - 10 where id = 1")
+
+    print(verify(connection, last=10))     # recomputes the hashes of the last ten entries
+
+``zookeeper`` is a started kazoo client. ``connect(node_id)`` opens a new psycopg connection to the primary of that
+name. Each transaction adds one entry to the table ``chain``, and four rules keep the entries in order:
+
+1. **Number.** ZooKeeper gives each transaction the next number, and records which primary owns it (``sequencer.py``).
+2. **Wait, then write.** Transaction n begins when entry n - 1 is on its primary. Entry n is its first row, so the entry
+   and the changes commit and replicate together (``writer.py``).
+3. **Deliver in order.** On the other primaries, a trigger holds entry n until n - 1 has arrived (``schema.sql``).
+4. **A number is never left empty.** If a transaction fails or its writer dies, its entry is inserted alone, at the
+   primary that owns the number (``writer.py``).
+
+Read ``chain.py`` first, then the files of the rules, then ``verifier.py``. You can skip ``connections.py`` and
+``checks.py``. This folder needs only kazoo and psycopg (3.2.4 or later). Copy it into your project under any name.
+"""
+
+from .chain import Row, link
+from .connections import install
+from .errors import MaybeCommitted, NotCommitted, OrderError, SetupError
+from .sequencer import Sequencer
+from .verifier import Verdict, verify
+from .writer import Writer
+
+__all__ = [
+    "MaybeCommitted",
+    "NotCommitted",
+    "OrderError",
+    "Row",
+    "Sequencer",
+    "SetupError",
+    "Verdict",
+    "Writer",
+    "install",
+    "link",
+    "verify",
+]

@@ -1,0 +1,53 @@
+"""Defence against mistakes: each function raises an error that names the cause. The algorithm is in ``writer.py``."""
+
+import psycopg
+from psycopg.pq import TransactionStatus
+from psycopg.rows import tuple_row
+
+from .errors import MaybeCommitted, NotCommitted, SetupError
+from .sequencer import Sequencer
+
+__all__ = ["check_connection", "check_sequencer", "check_still_open", "check_table"]
+
+#: Why a writer cannot use this database. Null if it can.
+OBSTACLE = """select case
+    when current_setting('transaction_read_only')::boolean then 'is read-only. Connect to a primary'
+    when chain is null then 'has no table "chain". Call install() on each primary'
+    when not exists (select from pg_trigger where tgrelid = chain and tgname = 'in_order' and tgenabled = 'A')
+        then 'has a table "chain" without the trigger of schema.sql. Restore the trigger, or use another database'
+    when array(select attname::text from pg_attribute where attrelid = chain and attnum > 0 and not attisdropped
+               order by attnum) <> '{zk_id, node_id, hash}'
+        then 'has a table "chain" with other columns than zk_id, node_id and hash. Restore these columns'
+    when not (has_table_privilege(chain, 'select') and has_table_privilege(chain, 'insert'))
+        then 'denies this role access to the table "chain". Grant it select and insert'
+    end from to_regclass('public.chain') as chain"""
+
+
+def check_connection(db: object, node_id: str) -> None:
+    if not isinstance(db, psycopg.Connection) or db.info.transaction_status != TransactionStatus.IDLE:
+        what = f"connect({node_id!r}) returned {db!r}"
+        raise SetupError(f"{what}. Nothing was committed. Return a new psycopg connection, with no open transaction.")
+
+
+def check_table(db: psycopg.Connection[object], name: str) -> None:
+    [(obstacle,)] = db.cursor(row_factory=tuple_row).execute(OBSTACLE)
+    if obstacle:
+        raise SetupError(f"{name} {obstacle}. Nothing was committed.")
+
+
+def check_sequencer(sequencer: Sequencer, node_id: str, last: int, timeout: float) -> None:
+    """Refuse a sequencer that would give out the numbers up to ``last`` again."""
+    if sequencer.last(timeout) < last and sequencer.last(timeout, sync=True) < last:
+        what = f"{node_id} has entry {last}, but {sequencer.path} in ZooKeeper has not given out that number"
+        raise SetupError(f"{what}. Nothing was committed. Use the ZooKeeper and the path that numbered this chain.")
+
+
+def check_still_open(db: psycopg.Connection[object], node_id: str) -> None:
+    """Refuse to report success for a block that has hidden an error, or has ended the transaction itself."""
+    status = db.info.transaction_status
+    if status == TransactionStatus.IDLE:
+        what = f"{node_id}: the block ran COMMIT or ROLLBACK"
+        raise MaybeCommitted(f"{what}. A part of it may have committed out of order. Remove that statement.")
+    if status != TransactionStatus.INTRANS:
+        what = f"{node_id}: the block continued after a failed statement or a closed connection"
+        raise NotCommitted(f"{what}. Nothing was committed. Let the error end the block.")

@@ -1,0 +1,77 @@
+"""Plumbing: installs the chain, opens connections that end at a deadline, and runs the queries on the chain."""
+
+import socket
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from importlib.resources import files
+from typing import Any
+
+import psycopg
+from psycopg.rows import TupleRow, tuple_row
+
+from .chain import START, Row
+from .checks import check_connection, check_table
+
+__all__ = ["Connect", "Connection", "connected", "insert", "install", "last_entry", "name_of", "query"]
+
+Connection = psycopg.Connection[Any]
+Connect = Callable[[str], Connection]
+
+
+def install(connection: Connection) -> None:
+    """Create the table ``chain`` and its trigger, unless they exist. Raises `SetupError` if they cannot be used."""
+    with connection.transaction():
+        missing = "select to_regclass('public.chain') is null and not pg_is_in_recovery()"
+        if query(connection, missing).fetchone() == (True,):
+            connection.execute(files(__package__).joinpath("schema.sql").read_bytes())
+        check_table(connection, name_of(connection))
+
+
+@contextmanager
+def connected(connect: Connect, node_id: str, deadline: float) -> Iterator[Connection]:
+    """A new connection to a primary. At ``deadline`` (monotonic clock), its pending and later statements fail.
+
+    A timer shuts the socket, because a frozen or unreachable server cannot enforce a statement_timeout.
+    """
+    db = connect(node_id)
+    check_connection(db, node_id)
+    line = socket.fromfd(db.fileno(), socket.AF_INET, socket.SOCK_STREAM)
+    alarm = threading.Timer(deadline - time.monotonic(), _hang_up, [line])
+    alarm.daemon = True
+    try:
+        alarm.start()
+        db.autocommit = True
+        check_table(db, node_id)
+        yield db
+    finally:
+        alarm.cancel()
+        db.close()
+        line.close()
+
+
+def last_entry(db: Connection) -> Row:
+    row = query(db, "select zk_id, node_id, hash from public.chain order by zk_id desc limit 1").fetchone()
+    return Row(*row) if row else START
+
+
+def insert(db: Connection, entry: Row) -> bool:
+    """Insert ``entry`` if it is the next one here. Returns whether it was inserted."""
+    statement = """insert into public.chain select %s, %s, %s
+                   where (select coalesce(max(zk_id), 0) from public.chain) = %s on conflict do nothing"""
+    return query(db, statement, *entry, entry.zk_id - 1).rowcount == 1
+
+
+def query(db: Connection, statement: str, *parameters: object) -> psycopg.Cursor[TupleRow]:
+    """Execute a statement. Its rows are tuples, whatever row factory the connection has."""
+    return psycopg.Cursor(db, row_factory=tuple_row).execute(statement.encode(), parameters or None)
+
+
+def name_of(db: Connection) -> str:
+    return f"{db.info.host}:{db.info.port}/{db.info.dbname}"
+
+
+def _hang_up(line: socket.socket) -> None:
+    with suppress(OSError):  # it is closed already
+        line.shutdown(socket.SHUT_RDWR)
