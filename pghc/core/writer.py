@@ -15,8 +15,8 @@ from .sequencer import Sequencer
 
 __all__ = ["Writer"]
 
-#: The connection outlasts the time-out by this much, so that a wait can end with its own explanation.
-GRACE_SECONDS = 0.5
+#: A wait gives up this much before the deadline, so that it can still name the missing entry.
+MARGIN_SECONDS = 0.25
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ class Writer:
         deadline = time.monotonic() + self.timeout
         with ExitStack() as stack:
             try:
-                db = stack.enter_context(connected(self.connect, self.node_id, deadline + GRACE_SECONDS))
+                db = stack.enter_context(connected(self.connect, self.node_id, deadline))
                 self._prepare(db, deadline)
                 self._fill_expired(db, deadline)
                 number = self.sequencer.take(self.node_id, _left(deadline))
@@ -65,11 +65,12 @@ class Writer:
 
     def _wait(self, db: Connection, number: int, deadline: float) -> Row:
         """Rule 2: the entry before ``number``, once it is on this primary with its transaction and all earlier ones."""
-        trouble = ""
+        hint = "other transactions took too long"
         while (last := last_entry(db)).zk_id < number - 1:
-            _check_time(deadline, last, trouble)
             if not self._notified(db, deadline):
-                trouble = self._fill(db, last, deadline) or trouble
+                _check_time(deadline, last, hint)
+                hint = self._fill(db, last, deadline)
+                _check_time(deadline, last, hint)
         if last.zk_id >= number:
             raise self._too_late(number)
         return last
@@ -81,7 +82,7 @@ class Writer:
         try:
             with db.transaction():
                 if not insert(db, entry):
-                    raise self._too_late(entry.zk_id)
+                    raise self._too_late(entry.zk_id)  # noqa: TRY301 (it must end the transaction)
                 with db.transaction():  # a savepoint, so that psycopg.Rollback keeps the entry
                     yield
                     check_still_open(db, self.node_id)
@@ -97,22 +98,23 @@ class Writer:
             raise NotCommitted(f"{what}. Nothing was committed. Retry.") from error
 
     def _fill(self, db: Connection, last: Row, deadline: float) -> str:
-        """Rule 4: insert the entry after ``last`` alone, in place of its writer. Returns what prevented this, if any.
+        """Rule 4: insert the entry after ``last`` alone, in place of its writer. Returns a hint for a later time-out.
 
         A slow writer looks like a dead one, so both may insert the entry at once. Both do so at the owner's primary,
         whose primary key admits only one of them. If the slow writer loses, its whole transaction fails.
         """
+        owner = self.sequencer.owner(last.zk_id + 1, _left(deadline))
+        if owner is None:
+            return f"{self.sequencer.path} lacks this number: it was deleted, or the path belongs to another chain"
         try:
-            owner = self.sequencer.owner(last.zk_id + 1, _left(deadline))
-            if owner is None:
-                return f"{self.sequencer.path} lacks this number: it was deleted, or the path belongs to another chain"
             with connected(self.connect, owner.node_id, deadline) as there:
                 if owner.node_id != self.node_id and name_of(there) == name_of(db):
                     what = f"connect() leads {self.node_id} and {owner.node_id} to {name_of(db)}"
                     raise SetupError(f"{what}. Nothing was committed. Lead each node_id to its own primary.")
                 insert(there, following(last, owner.node_id))
-        except (TimeoutError, psycopg.OperationalError) as error:
-            return f"it could not be filled: {error}"
+        except psycopg.OperationalError as error:
+            if _left(deadline):
+                return f"its owner {owner.node_id} is not available: {error}"
         return f"see whether {owner.node_id} runs, and replicates the table chain to and from {self.node_id}"
 
     def _fill_expired(self, db: Connection, deadline: float) -> None:
@@ -121,14 +123,13 @@ class Writer:
         Otherwise each retry during an outage would abandon one more number, faster than they are filled afterwards.
         """
         taken = self.sequencer.last(_left(deadline))
-        trouble = ""
         while (last := last_entry(db)).zk_id < taken:
-            _check_time(deadline, last, trouble)
             owner = self.sequencer.owner(last.zk_id + 1, _left(deadline))
             if owner and owner.age < self.timeout:
                 break
-            trouble = self._fill(db, last, deadline)
+            hint = self._fill(db, last, deadline)
             self._notified(db, deadline)
+            _check_time(deadline, last, hint)
 
     def _prepare(self, db: Connection, deadline: float) -> None:
         """Do all that can fail before a number is taken, because every later transaction will wait for that number."""
@@ -141,16 +142,17 @@ class Writer:
 
     def _notified(self, db: Connection, deadline: float) -> bool:
         """Whether a new entry is announced within ``patience``."""
-        return bool(list(db.notifies(timeout=min(self.patience, _left(deadline)), stop_after=1)))
+        seconds = min(self.patience, _left(deadline - MARGIN_SECONDS))
+        return seconds > 0 and bool(list(db.notifies(timeout=seconds, stop_after=1)))
 
     def _too_late(self, number: int) -> NotCommitted:
         what = f"{self.node_id}: another writer has filled number {number}, because this one was too slow"
         return NotCommitted(f"{what}. Nothing was committed. Retry.")
 
 
-def _check_time(deadline: float, last: Row, trouble: str) -> None:
-    if not _left(deadline):
-        raise TimeoutError(f"entry {last.zk_id + 1} did not arrive in time ({trouble or 'too many writers wait'})")
+def _check_time(deadline: float, last: Row, hint: str) -> None:
+    if not _left(deadline - MARGIN_SECONDS):
+        raise TimeoutError(f"entry {last.zk_id + 1} did not arrive in time ({hint})")
 
 
 def _left(deadline: float) -> float:

@@ -1,0 +1,106 @@
+"""Every experiment of docs/anomalies.md gives the results that the page states, without order and with it."""
+
+import re
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from waiting import until
+
+from pghc.lab.database import Database
+
+PAGE = (Path(__file__).parents[2] / "docs/anomalies.md").read_text()
+EXPERIMENTS = {
+    title: (script, results)
+    for title, script, results in re.findall(
+        r"^## ([^\n]*)\n\n```sql\n(.*?)```\n\n(.*?)\n\n", PAGE, re.DOTALL | re.MULTILINE
+    )
+}
+
+
+def stated(results, way):
+    """The result in each region, and the names of what is reported."""
+    *regions, reported = re.search(rf"^\| {way} \|(.*)\|$", results, re.MULTILINE)[1].split("|")
+    return [cell.strip(" *") for cell in regions], set(re.findall(r"`(\w+)`", reported))
+
+
+def perform(db, steps, write):
+    """Run the steps of a script. Returns what its query finds in each region."""
+    with ExitStack() as holding:
+        for line in steps.splitlines():
+            statement, _, where = (part.strip() for part in line.partition("--"))
+            if where.startswith("hold"):
+                holding.enter_context(db.hold(*where.split()[1:]))
+            elif where == "release":
+                holding.close()
+            elif where == "everywhere":
+                write.finish()
+                db.settle(120)
+                rows = [db[region].execute(statement).fetchall() for region in db.regions]
+            else:
+                write(where, statement)
+    return [", ".join(str(value) for (value,) in each) or "no row" for each in rows]
+
+
+class Plain:
+    def __init__(self, db):
+        self.db = db
+
+    def __call__(self, region, statement):
+        self.db[region].execute(statement)
+        self.db.settle(120)
+
+    def finish(self):
+        pass
+
+
+class InOrder:
+    """A client may have to wait for a held link, so the next one begins as soon as this one has its number."""
+
+    def __init__(self, db, pool):
+        self.db = db
+        self.pool = pool
+        self.clients = []
+
+    def __call__(self, region, statement):
+        writer = self.db.writer(region, timeout=120, patience=60)
+
+        def write():
+            with writer.transaction() as connection:
+                connection.execute(statement)
+
+        self.clients.append(self.pool.submit(write))
+        until("the client has its number", lambda: writer.sequencer.last() == len(self.clients), 60)
+
+    def finish(self):
+        assert not wait(self.clients, timeout=50).not_done, "a waiting writer must be woken before its patience ends"
+
+
+def test_the_table_lists_every_experiment():
+    assert re.findall(r"^\| \[(.*?)\]", PAGE, re.MULTILINE) == list(EXPERIMENTS)
+    assert len(EXPERIMENTS) == 8
+
+
+@pytest.mark.parametrize("title", EXPERIMENTS)
+def test_plain_replication_shows_the_anomaly(cluster, title):
+    script, results = EXPERIMENTS[title]
+    schema, hold, steps = script.partition("-- hold")
+    expected, reported = stated(results, "plain")
+    with Database(cluster, schema) as db:
+        assert perform(db, hold + steps, Plain(db)) == expected
+        until(f"Postgres reports {reported}", lambda: reported <= db.conflicts().keys(), 30)
+        assert {name for name in db.conflicts() if not name.endswith("origin_differs")} <= reported
+
+
+@pytest.mark.parametrize("title", EXPERIMENTS)
+def test_the_writer_keeps_the_regions_equal(cluster, title):
+    script, results = EXPERIMENTS[title]
+    schema, hold, steps = script.partition("-- hold")
+    expected, reported = stated(results, "in order")
+    with Database(cluster, schema) as db, ThreadPoolExecutor() as pool:
+        in_order = InOrder(db, pool)
+        assert perform(db, hold + steps, in_order) == expected
+        assert {type(each.exception()).__name__ for each in in_order.clients if each.exception()} == reported
+        assert db.settle(120)
+        assert db.differences() == []

@@ -1,0 +1,178 @@
+"""A database of one's own: its life, its replication, and that the lab beside it is undisturbed."""
+
+import subprocess
+import sys
+from contextlib import ExitStack
+
+import psycopg
+import pytest
+from clusters import begun
+
+from pghc import Lab
+from pghc.errors import BadInput, ClusterError
+from pghc.faults.injection import Faults
+from pghc.lab.database import Database, Difference
+
+US, EU, AP = "us-east", "eu-west", "ap-south"
+SCHEMA = "create table account (id int primary key, balance int)"
+
+
+@pytest.fixture
+def db(cluster):
+    with Lab(cluster).database(SCHEMA) as db:
+        yield db
+
+
+def traces(backend):
+    """What own databases have on the primaries and in ZooKeeper."""
+    lab = Lab(backend)
+    query = """select datname from pg_database union select slot_name from pg_replication_slots
+               union select subslotname from pg_subscription"""
+    names = {name for region in lab.regions for name in lab.sql(region, query, admin=True)["datname"]}
+    with lab.zookeeper(US) as client:
+        client.sync("/")
+        names.update(client.get_children("/"))
+    return {name for name in names if name and "pghc_own" in name}
+
+
+def balances(db):
+    return [db[region].execute("select balance from account").fetchall() for region in db.regions]
+
+
+def test_inserts_updates_and_deletes_reach_every_region_and_close_leaves_nothing(cluster, db):
+    for region, statement, expected in (
+        (US, "insert into account values (1, 100)", [(100,)]),
+        (EU, "update account set balance = 50", [(50,)]),
+        (AP, "delete from account", []),
+    ):
+        with db.writer(region).transaction() as connection:
+            connection.execute(statement)
+        assert db.settle()
+        assert balances(db) == [expected] * 3
+    assert type(db[US]) is psycopg.Connection
+    db.close()
+    assert traces(cluster) == set()
+    with pytest.raises(BadInput, match="closed"):
+        db[US]
+
+
+def test_a_hold_stops_one_direction_until_its_outermost_block_ends(db):
+    with db.hold(US, AP):
+        with db.hold(US):
+            pass
+        db[US].execute("insert into account values (1, 100)")
+        db[AP].execute("insert into account values (2, 7)")
+        assert db.settle().held == ((US, AP),)
+        assert db.differences() == [Difference("account", {"id": 1, "balance": 100}, (US, EU))]
+    assert db.settle()
+    assert db.differences() == []
+
+
+def test_stopped_subscriptions_are_reported_and_do_not_disturb_the_lab(cluster, db):
+    with db.hold(US):
+        db[US].execute("insert into account values (1, 100)")
+        db[EU].execute("insert into account values (1, 50)")
+        db.settle()
+    arrived = db.settle(120)
+    assert not arrived
+    assert arrived.stopped == dict.fromkeys([(US, EU), (US, AP), (EU, US)], ("confl_insert_exists",))
+    with db.hold(AP):
+        lab = Lab(cluster)
+        lab.begin_chain()
+        lab.append(AP)
+        cluster.up()
+        assert lab.settle()
+        assert lab.verify().valid
+        assert lab.status.detail[f"{US}-primary"] == "2 of 2 subscriptions at work"
+        assert len(db.settle(120).held) == 2
+
+
+def test_faults_of_links_and_servers_apply_to_it(cluster, db):
+    faults = Faults(cluster)
+    with faults.cut(US, AP):
+        db[US].execute("insert into account values (1, 100)")
+        with pytest.raises(ClusterError, match="us-east -> ap-south"):
+            db.settle(timeout=1)
+        assert balances(db)[2] == []
+    with faults.kill(f"{AP}-primary"), pytest.raises(ClusterError, match=f"{AP}-primary"):
+        db.settle()
+    assert db.settle(120)
+    assert balances(db) == [[(100,)]] * 3
+
+
+def test_a_table_that_is_added_later_replicates_and_its_duplicates_are_compared(db):
+    db.alter('create table "Odd name" (t json)')
+    db[US].execute("""insert into "Odd name" values ('{}')""")
+    assert db.settle()
+    with db.hold(US):
+        db[US].execute("""insert into "Odd name" values ('{}')""")
+        assert db.differences() == [Difference('"Odd name"', {"t": {}}, (US, US, EU, AP))]
+
+
+def test_wrong_sql_is_refused_and_leaves_nothing(cluster):
+    with pytest.raises(BadInput, match='type "nonsense" does not exist'):
+        Database(cluster, "create table t (id nonsense)")
+    assert traces(cluster) == set()
+
+
+def test_wrong_names_are_refused(db):
+    for name in ("nowhere", f"{US}-zookeeper"):
+        with pytest.raises(BadInput, match=name):
+            db[name]
+    for link in ((US, US), (US, "nowhere")):
+        with pytest.raises(BadInput), db.hold(*link):
+            pass
+
+
+def test_the_next_use_drops_the_database_of_a_killed_process_but_not_of_a_living_one(cluster):
+    program = """
+import sys
+from pghc.cluster import open_backend
+from pghc.lab.database import Database
+db = Database(open_backend("embedded", sys.argv[1]))
+with db.hold("us-east"), db.writer("us-east").transaction():
+    print(db.name, flush=True)
+    sys.stdin.read()
+"""
+    command = [sys.executable, "-c", program, str(cluster.directory)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as kernel:
+        name = kernel.stdout.readline().strip()
+        Database(cluster).close()
+        assert name in traces(cluster)
+        kernel.kill()
+    Database(cluster).close()
+    assert traces(cluster) == set()
+
+
+@pytest.mark.slow
+def test_no_more_databases_are_created_than_leave_the_lab_its_workers(cluster):
+    with ExitStack() as stack:
+        three = [stack.enter_context(Database(cluster)) for _ in range(3)]
+        with pytest.raises(BadInput, match="room for 3"):
+            Database(cluster)
+        begun(cluster)
+        assert all(each.settle() for each in three)
+    assert traces(cluster) == set()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lost", [f"{EU}-primary", EU])
+def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer_replicates(lossy, lost):
+    lab = Lab(lossy)
+    lab.restore()
+    with lab.database(SCHEMA) as db:
+        db[US].execute("insert into account values (1, 100)")
+        assert db.settle()
+        with lab.faults.lose(lost):
+            pass
+        lab.append(EU)
+        assert lab.settle()
+        assert lab.verify().valid
+        with pytest.raises(ClusterError, match="no longer replicates"):
+            db.settle()
+        assert db[US].execute("select balance from account").fetchall() == [(100,)]
+    assert traces(lossy) == set()
+    with lab.database(SCHEMA) as db:
+        db[EU].execute("insert into account values (1, 5)")
+        assert db.settle()
+        assert balances(db) == [[(5,)]] * 3
