@@ -34,7 +34,7 @@ class Service:
     """One region's API node. ``timeout``: seconds that an append may take."""
 
     def __init__(self, view: View, writer: str, *, timeout: float = 10.0) -> None:
-        kind = writer_class(writer)
+        kind = writer_class(writer, "ordering", "ordered", "exactly_once")
         self.view, self.writer, self.timeout = view, writer, timeout
         self.ordered, self.exactly_once = kind.ordered, kind.exactly_once
         self.metrics = Metrics()

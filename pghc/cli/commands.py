@@ -269,6 +269,55 @@ def verify(
     raise typer.Exit(entries.verify(_cluster(backend, directory), _one(where, region), last, json))
 
 
+# Your own tools
+
+Admin = Annotated[bool, typer.Option("--admin", help="Log in as the superuser.")]
+
+
+@app.command()
+def psql(
+    where: Annotated[
+        str | None, typer.Argument(metavar="REGION", help="A region or a Postgres server. Default: the first region.")
+    ] = None,
+    arguments: Annotated[list[str] | None, typer.Argument(metavar="-- OPTIONS", help="Options of psql.")] = None,
+    admin: Admin = False,
+    backend: Where = "embedded",
+    directory: Directory = None,
+) -> None:
+    """Open psql on a region's primary, or on a replica.
+
+    Example: pghc psql us-east -- -c 'select * from chain'
+    """
+    from pghc.cli import tools
+
+    tools.psql(_cluster(backend, directory), where, admin, arguments or [])
+
+
+@app.command()
+def env(
+    where: RegionArgument = None,
+    admin: Admin = False,
+    backend: Where = "embedded",
+    directory: Directory = None,
+    json: AsJson = False,
+) -> None:
+    """Print the addresses and passwords for your own clients in a region.
+
+    Use it as: eval "$(pghc env us-east)". The addresses of other regions have the delays and faults of the links.
+    """
+    from pghc.cli import tools
+
+    tools.put_variables(_view(backend, directory, where), admin, json)
+
+
+@app.command()
+def begin(backend: Where = "embedded", directory: Directory = None) -> None:
+    """Delete the chain, and begin an empty one in all regions."""
+    from pghc.cli import tools
+
+    tools.begin(_cluster(backend, directory))
+
+
 # Histories
 
 
@@ -431,6 +480,24 @@ def pause(node: Server, seconds: Seconds = 5, backend: Where = "embedded", direc
     from pghc.cli import servers
 
     servers.hurt(_faults(backend, directory, node).pause(node), seconds, f"{node} paused")
+
+
+@faults.command()
+def random(
+    seconds: Annotated[
+        float, typer.Option("--seconds", "-s", min=6, max=3600, metavar="SECONDS", help="Length of the whole series.")
+    ] = 30,
+    seed: Annotated[int, typer.Option(metavar="N", help="Repeats the same faults.")] = 0,
+    backend: Where = "embedded",
+    directory: Directory = None,
+) -> None:
+    """Kill and pause servers, and cut and slow links, at random.
+
+    No server loses its data. Run your own clients meanwhile, and `pghc verify` afterwards.
+    """
+    from pghc.cli import tools
+
+    tools.random_faults(_cluster(backend, directory), seconds, seed)
 
 
 @faults.command()

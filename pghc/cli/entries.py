@@ -16,7 +16,7 @@ from pghc.topology import View
 from pghc.verify.audit import audit, audit_regions
 from pghc.verify.verdict import Verdict, counted
 from pghc.workload.lease import Users
-from pghc.writers import check_name, open_writer
+from pghc.writers import open_writer, writer_class
 
 #: Seconds after which to look for entries that arrived before their predecessors: these send no notification.
 LATE = 0.5
@@ -39,7 +39,7 @@ def append(
     json: bool,
 ) -> int:
     """Append one entry. All of it ends by ``limit``, also what a writer does before and after the append."""
-    check_name(writer)
+    writer_class(writer, "__init__", "append", "__enter__", "__exit__")
     view = view_of(cluster, region)
     request = str(request_id or uuid4())
     again = terminal.aimed(f"`pghc append --region {view.region} --writer {writer} --request-id {request}`")

@@ -6,6 +6,7 @@ The same seed gives the same schedule. It does not repeat the timing of servers 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Protocol
@@ -28,6 +29,21 @@ class Clients(Protocol):
     def kill(self, region: str, step: str) -> None: ...
     def lose_replies(self, region: str, step: str = "") -> None: ...
     def pause(self, region: str, seconds: float, step: str = "", behind: float = 0.0) -> None: ...
+
+
+class Stopwatch:
+    """Stands for clients that other programs run, so only the time is known. Set ``ended`` to end the faults."""
+
+    def __init__(self) -> None:
+        self.ended = threading.Event()
+        self._began = time.monotonic()
+
+    @property
+    def elapsed(self) -> float:
+        return time.monotonic() - self._began
+
+    def wait(self, seconds: float) -> bool:
+        return self.ended.wait(seconds)
 
 
 class Nemesis:

@@ -76,7 +76,7 @@ def trial(
     ``run``: `runs.run`, or a function that calls it with these ``options``. ``say`` gets a line for each fault. The
     diagnostics are kept if the writer should be exact, but the verdict is not valid or the regions differ at the end.
     """
-    kinds = [writer_class(name) for _, name in assign(writer, backend.topology.names)]
+    kinds = [writer_class(name, "exactly_once", "steps") for _, name in assign(writer, backend.topology.names)]
     exact = all(kind.exactly_once for kind in kinds)
     steps = sorted({step for kind in kinds for step in kind.steps})
     impossible = [] if exact else [LOSE, PROMOTE]  # other writers lose acknowledged appends with a primary

@@ -261,7 +261,7 @@ class Lab:
 
         A run that uses the chain is notified. Raises `InUse` if its writer orders differently.
         """
-        view, ordering = self.view(region), writer_class(writer).ordering
+        view, ordering = self.view(region), writer_class(writer, "ordering").ordering
         with Lease(view, "an append in a notebook", ordering, fresh=False), open_writer(writer, view) as chosen:
             return chosen.append(request_id or str(uuid4()))
 
@@ -271,7 +271,7 @@ class Lab:
         Each writer is open in all regions meanwhile. Raises the same errors as `append`.
         """
         views = [self.view(name) for name in self.regions]
-        names, orderings = sorted({*writers}), sorted({writer_class(name).ordering for name in writers})
+        names, orderings = sorted({*writers}), sorted({writer_class(name, "ordering").ordering for name in writers})
         lease = Lease(self.view(region), "appends in a notebook", "+".join(orderings), fresh=False)
         with lease, _opened(names, views) as opened:
             rows = [opened[name, region].append(str(uuid4())) for name in writers]

@@ -35,6 +35,9 @@ from pghc.writers.sharing import IN_FLIGHT
 
 Progress = Callable[[float, int, int], None]  # seconds so far, appends acknowledged, appends that failed
 
+#: The parts of a writer that a run uses.
+NEEDED = ("__init__", "append", "__enter__", "__exit__", "ordering", "ordered", "exactly_once")
+
 
 def run(
     backend: Backend,
@@ -66,7 +69,7 @@ def run(
     for name in regions or ():
         backend.topology.region(name)
     shares = [(name, "") for name in regions or views] if make else assign(writer, regions or list(views))
-    kinds = [writer_class(name) for _, name in shares if name]
+    kinds = [writer_class(name, *NEEDED) for _, name in shares if name]
     orderings = {kind.ordering for kind in kinds} or {"yours"}
     with ExitStack() as stack:
         first = next(iter(views.values()))

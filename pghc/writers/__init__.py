@@ -13,6 +13,7 @@ from pghc.chain import Row
 from pghc.errors import BadInput, PghcError
 from pghc.topology import View
 from pghc.writer import Base, Step, Writer, may_have_happened, no_step, sent
+from pghc.writers.contract import require
 
 __all__ = ["NAMES", "Base", "Step", "Submits", "Writer", "check_name", "may_have_happened", "new_request_id", "no_step"]
 __all__ += ["open_writer", "sent", "short_name", "writer_class"]
@@ -48,20 +49,25 @@ def short_name(name: str) -> str:
     return name.rpartition(":")[2]
 
 
-def writer_class(name: str) -> type[Writer]:
-    """The class of the writer called ``name``; for a writer of your own, "module:Class". Raises `BadInput`."""
+def writer_class(name: str, *needed: str) -> type[Writer]:
+    """The class of the writer called ``name``; for a writer of your own, "module:Class".
+
+    Raises `BadInput`, also if it lacks one of the ``needed`` parts of `Writer`.
+    """
     check_name(name)
     module, _, kind = name.partition(":") if ":" in name else (f"pghc.writers.{name}", "", name.capitalize())
     try:
-        return cast(type[Writer], getattr(import_module(module), kind))
+        found = getattr(import_module(module), kind)
     except (ImportError, AttributeError) as error:
         remedy = "Python looks for the module in the directories of PYTHONPATH."
         raise BadInput(f"the writer {name!r} cannot be loaded: {error}", remedy) from error
+    require(name, found, needed)
+    return cast(type[Writer], found)
 
 
 def open_writer(name: str, view: View, step: Step = no_step) -> Writer:
     """The writer called ``name``, for the clients of ``view``'s region. Raises `BadInput`, `Unavailable`."""
-    writer = cast(Callable[[View, Step], Writer], writer_class(name))(view, step)
+    writer = cast(Callable[[View, Step], Writer], writer_class(name, "__init__"))(view, step)
     if isinstance(writer, Base) and not hasattr(writer, "append"):
         return cast(Writer, import_module("pghc.plumbing.batching").Batches(writer))
     return writer

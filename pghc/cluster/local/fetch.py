@@ -109,6 +109,14 @@ def cache() -> Path:
     return users_own("XDG_CACHE_HOME", ".cache")
 
 
+def find_psql() -> str | None:
+    """The psql beside the lab's Postgres, or else the one on the user's PATH."""
+    with suppress(ClusterError):
+        if found := shutil.which("psql", path=_postgres()[0]):
+            return found
+    return shutil.which("psql")
+
+
 def _postgres() -> tuple[Path, int]:
     for programs in _postgres_places():
         if (programs / "initdb").exists() and (programs / "postgres").exists():
