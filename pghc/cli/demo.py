@@ -7,9 +7,12 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path
 
+from psycopg import Connection
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
@@ -22,11 +25,15 @@ from pghc.cluster import Backend, default_directory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.surroundings import place
 from pghc.errors import BadInput
+from pghc.lab.database import Database
 from pghc.store import Primary
 from pghc.topology import View
 from pghc.verify.checker import Verdict
 from pghc.workload.latency import round_trips, take_numbers
 from pghc.workload.runs import Run
+
+#: Gives a connection to a region's primary, whose statements commit at the end of the block.
+Transaction = Callable[[str], AbstractContextManager[Connection]]
 
 #: Characters that a reader takes in per second. The story waits accordingly.
 READING_PACE = 70.0
@@ -60,7 +67,7 @@ class Demo:
         return {name: self.backend.view(name) for name in self.names}
 
     def tell(self) -> bool:
-        """Tell it. Returns whether the naive chain was invalid and the causal one valid."""
+        """Tell it. Returns whether everything broke without order and held with it."""
         self.regions()
         naive = self.naive()
         if naive.verdict.valid is not False:
@@ -72,6 +79,8 @@ class Demo:
             self.say("The causal chain must be valid, and it is not. This is a defect of PGHC.")
             return False
         self.cost(naive, causal)
+        if not self.own_data():
+            return False
         self.farewell()
         return True
 
@@ -172,6 +181,46 @@ class Demo:
             "per second, and a valid one. Ordering needs messages, and messages need time to travel. The lessons "
             "measure how much of this price is physics, and how much you can avoid."
         )
+
+    def own_data(self) -> bool:
+        """Returns whether the regions differed without order, and were equal with it."""
+        if len(self.names) < 3:  # nothing can overtake between two regions
+            return True
+        first, second, third = self.names[:3]
+        self.title("The same for your own data")
+        self.say(
+            f"A client in {first} opens an account with a balance of 100. A client in {second} sees it and sets the "
+            f"balance to 50. Meanwhile, the replication from {first} to {third} is held back."
+        )
+        with Database(self.backend, "create table account (id int primary key, balance int)") as db:
+            plain = self.overtake(db, 1, lambda region: nullcontext(db[region]))
+            self.say(
+                f"In {third}, the update overtook the insert and found no row, so Postgres skipped it. The regions "
+                "now differ for good. Here are the same steps, each inside `with writer.transaction()`."
+            )
+            ordered = self.overtake(db, 2, lambda region: db.writer(region).transaction())
+        self.say("The update waited for the insert. The writer is in pghc/core, a folder that you can copy.")
+        return len(plain) > 1 and len(ordered) == 1
+
+    def overtake(self, db: Database, account: int, transaction: Transaction) -> set[int]:
+        """Let an update overtake its insert. Returns the balances that the regions end with."""
+        first, second, third = self.names[:3]
+        with db.hold(first, third):
+            with transaction(first) as connection:
+                connection.execute("insert into account values (%s, 100)", [account])
+            db.settle()
+            with transaction(second) as connection:
+                connection.execute("update account set balance = 50 where id = %s", [account])
+            db.settle()
+        db.settle()
+        table = terminal.table("in the end", "balance")
+        balances = set()
+        for name in self.names:
+            [(balance,)] = db[name].execute("select balance from account where id = %s", [account])
+            table.add_row(Text(name, self.colour(name)), str(balance))
+            balances.add(balance)
+        self.show(table)
+        return balances
 
     def farewell(self) -> None:
         self.title("What next")

@@ -48,6 +48,8 @@ def test_the_demo_catches_the_naive_writers_and_proves_the_causal_ones(tmp_path:
     assert "number taken by a client in which took" in said
     assert "3 chains of" in said
     assert "every link holds" in said
+    assert "balance us-east 50 eu-west 50 ap-south 100 In ap-south, the update overtook" in said
+    assert "balance us-east 50 eu-west 50 ap-south 50 The update waited" in said
     assert "make lab" in said
     assert "\x1b" not in first + rest
     assert psutil.wait_procs(servers, timeout=60)[1] == []
