@@ -1,0 +1,106 @@
+"""The clients of one region in `benchmarks.transfers`.
+
+The first line of input is the job. Each further line is an order, "WHAT WHEN SECONDS". The output names each transfer
+with its outcome so far. The process ends with its input.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import signal
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from uuid import uuid4
+
+import psycopg
+
+from pghc import core
+from pghc.cluster.databases import order_path
+from pghc.errors import Unavailable
+from pghc.store import complete
+from pghc.topology import View
+from pghc.workload.child import stop_all_threads
+from pghc.zookeeper import connect
+
+CLIENTS = 2
+
+
+class Teller:
+    def __init__(self, view: View, database: str) -> None:
+        def dial(region: str) -> psycopg.Connection:
+            return psycopg.connect(**complete(view.conninfo(view.primary(region)) | {"dbname": database}))
+
+        self.zookeeper = connect(view, timeout=60)
+        sequencer = core.Sequencer(self.zookeeper, order_path(database), timeout=60)
+        self.writer = core.Writer(sequencer, view.region, dial, timeout=6, idle_timeout=2)
+        self.orders: dict[str, tuple[str, float]] = {}  # by the step at which they happen
+
+    def work(self, ended: threading.Event) -> None:
+        dice = random.Random()  # noqa: S311 (no secrets)
+        while not ended.is_set():
+            transfer = str(uuid4())
+            source, target = dice.sample(range(1, 5), 2)
+            report(transfer, "unknown")
+            try:
+                self.transfer(transfer, source, target, dice.randint(1, 60))
+            except psycopg.errors.CheckViolation:
+                report(transfer, "overdraft")
+            except core.NotCommitted:
+                report(transfer, "refused")
+                time.sleep(0.2)
+            except core.MaybeCommitted:
+                pass
+            else:
+                report(transfer, "acknowledged")
+
+    def transfer(self, transfer: str, source: int, target: int, amount: int) -> None:
+        """Read, then write: without one order, updates would be lost."""
+        self.step("before")
+        with self.writer.transaction() as db:
+            balances = dict(db.execute("select id, balance from account").fetchall())
+            db.execute("insert into transfer values (%s, %s, %s, %s)", [transfer, source, target, amount])
+            db.execute("update account set balance = %s where id = %s", [balances[target] + amount, target])
+            self.step("inside")
+            db.execute("update account set balance = %s where id = %s", [balances[source] - amount, source])
+
+    def step(self, name: str) -> None:
+        what, seconds = self.orders.pop(name, ("", 0.0))
+        if what == "die":
+            os.kill(os.getpid(), signal.SIGKILL)
+        elif what == "pause":
+            stop_all_threads(seconds)
+        elif what == "disconnect":  # while the request for a number is on its way
+            threading.Timer(0.06, self.zookeeper.hang_up).start()
+
+
+def report(transfer: str, outcome: str) -> None:
+    os.write(sys.stdout.fileno(), f"{transfer} {outcome}\n".encode())
+
+
+def main() -> None:
+    job = json.loads(sys.stdin.readline())
+    try:
+        teller = Teller(View.from_dict(job["view"]), job["database"])
+    except (Unavailable, TimeoutError):  # no quorum: the next process tries again
+        return
+    ended = threading.Event()
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        clients = [pool.submit(teller.work, ended) for _ in range(CLIENTS)]
+        for line in sys.stdin:
+            what, when, seconds = line.split()
+            if what == "end":
+                break
+            teller.orders[when] = what, float(seconds)
+            teller.step("now")
+        ended.set()
+    teller.zookeeper.end()
+    for client in clients:
+        client.result()
+
+
+if __name__ == "__main__":
+    main()
