@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 
-from psycopg import sql
+from psycopg import ClientCursor, sql
 
 from pghc.arguments import remaining
 from pghc.chain import ROOT, Row, extend
@@ -44,6 +44,11 @@ begin
   return query select u.zk_id, node, u.hash from unnest(zk_ids, hashes) u (zk_id, hash);
 end $$"""
 
+#: One round trip. The first commit frees the lock at once. The second waits until another region has both, and only
+#: then is the client answered. Readers of the primary can therefore see an entry before it is safe.
+APPEND = """begin; set local synchronous_commit = local; select * from public.bench_append(%s, %s::uuid[]); commit;
+            select pg_logical_emit_message(true, 'bench', '')"""
+
 
 class OnePrimary(Base):
     """All regions write to the central region's primary. Use it within `one_primary`."""
@@ -56,9 +61,9 @@ class OnePrimary(Base):
 
     def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
         with self.home.connection("append", writes=True, timeout=remaining(deadline)) as connection:
-            query = "select * from public.bench_append(%s, %s::uuid[])"
-            # To prepare the statement would take another round trip
-            rows = connection.execute(query, (self.home.node, list(requests)), prepare=False)
+            rows = ClientCursor(connection).execute(APPEND, (self.home.node, list(requests)))
+            rows.nextset()  # past "begin"
+            rows.nextset()  # past "set"
             return dict(zip(requests, map(Row._make, rows), strict=True))
 
 

@@ -37,7 +37,7 @@ from pghc.workload import chains, runs
 from pghc.workload.clients import Settings
 from pghc.writers import open_writer
 
-from . import alternatives, etcd, etcd_servers
+from . import alternatives, etcd, etcd_servers, transactions
 from .alternatives import run_sql
 
 
@@ -152,6 +152,10 @@ class Bench:
         trips = sorted(self.topology.round_trip_ms(self.leader, other) for other in self.topology.names)
         return self.topology.round_trip_ms(region, self.leader) + trips[len(self.topology.names) // 2]
 
+    def least_ms(self, region: str) -> float:
+        """The delay of any design that survives the loss of a region: to the nearest other region and back."""
+        return min(self.topology.round_trip_ms(region, other) for other in self.topology.names if other != region)
+
     # Writers
 
     def one_at_a_time(self, name: str, *, rounds: int | None = None) -> Line:
@@ -182,6 +186,16 @@ class Bench:
         run = self.run(name, clients, in_flight)
         exact = name in ("causal", "broadcast")
         return self.line(name, in_flight or clients, run, self.verdict(run.appends + run.unknown if exact else None))
+
+    def core(self, clients: int) -> Line:
+        """`pghc.core`, with ``clients`` clients per region."""
+        self.say(f"{CORE}: {clients} in flight per region")
+        if clients > transactions.MOST_CLIENTS:
+            return Line(CORE, f"{clients} x {len(self.views)}", "not measured", note="needs a connection per client")
+        self.begin_chain()
+        with transactions.database(self.backend) as db:
+            run = self.run(f"{transactions.__name__}:Transactions", clients)
+            return self.line(CORE, clients, run, transactions.verdict(db, run.appends))
 
     def begin_chain(self) -> None:
         chains.begin_chain(list(self.views.values()))
@@ -310,6 +324,8 @@ def main() -> None:
 #: The writers whose chain is valid, and what an engineer might use instead.
 WRITERS = ("locked", "causal", "broadcast")
 ONE_PRIMARY, ETCD, ZOOKEEPER = ALTERNATIVES = ("one primary", "etcd", "ZooKeeper")
+CORE = "pghc.core"
+COMPARED = (CORE, *WRITERS, *ALTERNATIVES)
 CLIENTS = (1, 16, 256)
 
 
@@ -318,6 +334,7 @@ def measure(bench: Bench, *, quick: bool = False) -> dict[str, Any]:
     limits: dict[str, Any] = {
         "leader": bench.leader,
         "floor_ms": {region: bench.floor_ms(region) for region in bench.views},
+        "least_ms": {region: bench.least_ms(region) for region in bench.views},
         "create_ms": bench.creates_in_turn(5 if quick else 25),
     }
     if not quick:
@@ -328,6 +345,7 @@ def measure(bench: Bench, *, quick: bool = False) -> dict[str, Any]:
         }
     lines = [bench.one_at_a_time(name, rounds=3 if quick else None) for name in WRITERS]
     for clients in CLIENTS[1:2] if quick else CLIENTS:
+        lines.append(bench.core(clients))
         lines += [bench.loaded(name, clients) for name in WRITERS]
         lines += [bench.alternative(name, clients) for name in ALTERNATIVES]
     lines.append(bench.loaded("broadcast", 1, in_flight=10_000))
@@ -361,7 +379,9 @@ def show(report: dict[str, Any]) -> None:
     """Print the comparison, then the details."""
     limits, out = report["limits"], terminal.out
     terminal.put_table(comparison(report["lines"]))
-    out.print("Clients are per region. Every writer except locked batches a region's waiting appends.")
+    out.print("Clients are per region. All but locked and pghc.core batch a region's waiting appends.")
+    out.print()
+    terminal.put_table(medians(report["lines"], limits))
     out.print()
     table = terminal.table("raw limits", "", "of which the links take")
     for region, value in limits["create_ms"].items():
@@ -393,7 +413,7 @@ def show(report: dict[str, Any]) -> None:
 
 def comparison(lines: Sequence[Line]) -> Table:
     """Appends per second of each writer and alternative. Each row has one number of clients, and names the fastest."""
-    table = terminal.table("appends/s in", "clients", *WRITERS, *ALTERNATIVES, "fastest")
+    table = terminal.table("appends/s in", "clients", *COMPARED, "fastest")
     for column in table.columns[1:-1]:
         column.justify = "right"
     for (where, field), clients in product((("all regions", "rate"), ("slowest region", "slowest")), CLIENTS):
@@ -401,14 +421,31 @@ def comparison(lines: Sequence[Line]) -> Table:
         rates = {name: rate for name, line in same.items() if (rate := getattr(line, field)) is not None}
         if not any(rates.values()):
             continue
-        cells = [f"{rates[name]:,.{0 if rates[name] >= 100 else 1}f}" if name in rates else "-"
-                 for name in (*WRITERS, *ALTERNATIVES)]  # fmt: skip
+        cells = [f"{rates[name]:,.{0 if rates[name] >= 100 else 1}f}" if name in rates else "-" for name in COMPARED]
         first, *others = sorted(rates, key=rates.__getitem__, reverse=True)
         fastest = first
         if others and rates[others[0]]:
             factor = round(rates[first] / rates[others[0]], 1)
             fastest += f", {factor} x {others[0]}" if factor > 1 else f" and {others[0]}, a tie"
         table.add_row(where, str(clients), *cells, fastest)
+    return table
+
+
+def medians(lines: Sequence[Line], limits: dict[str, Any]) -> Table:
+    """The median latency in each region with the fewest clients, below the two floors that the distances set."""
+    regions = list(limits["floor_ms"])
+    measured = [line for line in lines if "x" in line.in_flight and line.by_region]
+    fewest = min((int(line.in_flight.split()[0]) for line in measured), default=0)
+    rows = {
+        "floor of any design that survives a region": limits.get("least_ms", {}),
+        "floor with ZooKeeper": limits["floor_ms"],
+        **{line.name: line.by_region or {} for line in measured if line.in_flight.startswith(f"{fewest} x ")},
+    }
+    table = terminal.table(f"median ms, {fewest} in flight per region", *regions)
+    for column in table.columns[1:]:
+        column.justify = "right"
+    for name, by_region in rows.items():
+        table.add_row(name, *(f"{by_region[region]:,.0f}" if region in by_region else "-" for region in regions))
     return table
 
 

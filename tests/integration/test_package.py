@@ -236,7 +236,7 @@ def test_the_bench_measures_the_writers_and_what_else_one_would_pick(installed: 
     assert done.returncode == 0, done.stdout + done.stderr
     lines = json.loads(report.read_text())["lines"]
     verdicts = {line["name"]: line["verdict"] for line in lines}
-    assert {*verdicts} == {"locked", "causal", "broadcast", "one primary", "etcd", "ZooKeeper"}
+    assert {*verdicts} == {"pghc.core", "locked", "causal", "broadcast", "one primary", "etcd", "ZooKeeper"}
     assert {*verdicts.values()} <= {"valid", "not measured"}, done.stdout
 
 

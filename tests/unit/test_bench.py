@@ -11,7 +11,7 @@ import pytest
 from rich.console import Console
 
 from benchmarks import ladder
-from benchmarks.ladder import Line, comparison, figure, groups, show
+from benchmarks.ladder import Line, comparison, figure, groups, medians, show
 from pghc.cli import terminal
 from pghc.cluster.topologies import load
 from pghc.topology import MAX_REGIONS
@@ -53,8 +53,23 @@ def test_no_value_is_cut_however_narrow_the_terminal(width: int, monkeypatch: py
 def test_the_comparison_names_the_fastest_valid_one_for_each_number_of_clients() -> None:
     table = comparison(LINES)
     assert list(zip(*(column.cells for column in table.columns), strict=True)) == [
-        ("all regions", "16", "-", "312", "625", "-", "-", "250", "broadcast, 2.0 x causal"),
-        ("slowest region", "16", "-", "100", "80.0", "-", "-", "0.0", "causal, 1.2 x broadcast"),
+        ("all regions", "16", "-", "-", "312", "625", "-", "-", "250", "broadcast, 2.0 x causal"),
+        ("slowest region", "16", "-", "-", "100", "80.0", "-", "-", "0.0", "causal, 1.2 x broadcast"),
+    ]
+
+
+def test_the_medians_with_the_fewest_clients_stand_below_both_floors():
+    lines = [
+        Line("causal", "1 x 2", "valid", by_region={"a": 220.0, "b": 221.0}),
+        Line("ZooKeeper", "1 x 2", "valid", by_region={"b": 85.0}),
+        Line("causal", "16 x 2", "valid", by_region={"a": 900.0, "b": 900.0}),
+    ]
+    table = medians(lines, {"floor_ms": {"a": 160, "b": 80}, "least_ms": {"a": 80, "b": 80}})
+    assert list(zip(*(column.cells for column in table.columns), strict=True)) == [
+        ("floor of any design that survives a region", "80", "80"),
+        ("floor with ZooKeeper", "160", "80"),
+        ("causal", "220", "221"),
+        ("ZooKeeper", "-", "85"),
     ]
 
 
