@@ -42,7 +42,7 @@ def psql(cluster: Backend, where: str | None, admin: bool, arguments: Sequence[s
         servers = {name: region.name for region in topology.regions for name in region.databases}
         if node not in servers:
             raise BadInput(
-                f"{node!r} is no region or Postgres server", f"Use {', '.join([*topology.names, *servers])}."
+                f"{node!r} is not a region or a Postgres server", f"Use {', '.join([*topology.names, *servers])}."
             )
         view = cluster.view(servers[node])
     program = find_psql()

@@ -25,7 +25,7 @@ POLL_SECONDS = 0.02
 
 @dataclass(frozen=True)
 class Arrival:
-    """What has not arrived, by link as (source, target). True if everything has.
+    """The links, as (source, target), that deliver nothing for now. True if everything has arrived.
 
     ``held``: links that are held. ``stopped``: links that fail at a transaction again and again, with the conflicts
     that Postgres reports. ``waiting``: links whose next entry waits for an entry on a held or stopped link.

@@ -37,7 +37,7 @@ class Writer:
 
     def __post_init__(self) -> None:
         if not NODE_ID.fullmatch(self.node_id):
-            raise SetupError(f"{self.node_id!r} is no node_id. Use a name that matches {NODE_ID.pattern}.")
+            raise SetupError(f"The node_id {self.node_id!r} is not valid. Use a name that matches {NODE_ID.pattern}.")
         if not all(0.001 <= seconds <= 86_400 for seconds in (self.timeout, self.patience, self.idle_timeout)):
             raise SetupError("A limit is out of range. Use 0.001 to 86,400 s for timeout, patience and idle_timeout.")
 
@@ -57,9 +57,7 @@ class Writer:
                 number = self.sequencer.take(self.node_id, _left(deadline))
                 previous = self._wait(db, number, deadline)
             except (TimeoutError, psycopg.OperationalError) as error:
-                raise NotCommitted(
-                    f"{self.node_id}: {error}. Nothing was committed. Retry when this is cured."
-                ) from error
+                raise NotCommitted(f"{self.node_id}: {error}. Nothing was committed. Retry later.") from error
             with self._write(db, following(previous, self.node_id)):
                 yield db
 

@@ -93,7 +93,7 @@ class Database:
         node = view.primary(where) if where in self.regions else where
         if node not in view.topology.region(region).databases:
             raise BadInput(
-                f"{node} is no Postgres server", f"Use a region, or a server such as {view.primary(region)}."
+                f"{node} is not a Postgres server", f"Use a region, or a server such as {view.primary(region)}."
             )
         return complete(view.conninfo(node) | {"dbname": self.name})
 
