@@ -132,7 +132,8 @@ def replacing(path: StrPath) -> Iterator[IO[bytes]]:
     given, target = Path(path), Path(os.path.realpath(path))
     special = given.absolute().parent in (Path("/dev"), Path("/dev/fd"))  # /dev/stdout may lead to an open file
     try:
-        if special or (given.exists() and not given.is_file()) or not os.access(target.parent, os.W_OK):
+        replaceable = not given.exists() or (given.is_file() and os.access(given, os.W_OK))
+        if special or not replaceable or not os.access(target.parent, os.W_OK):
             with open_file(path) as file:
                 yield file
             return
