@@ -22,6 +22,7 @@ from typing import BinaryIO
 from pghc.errors import PghcError, Unavailable, raised
 from pghc.topology import View
 from pghc.verify.history import Recorder
+from pghc.workload.activity import Activity
 from pghc.workload.clients import COUNTS, Job, RegionClients
 from pghc.workload.forks import split
 from pghc.writers import Base, Writer, open_writer
@@ -47,8 +48,10 @@ def main() -> None:
     doom: list[str] = []
     naps: dict[str, tuple[float, float]] = {}
     breaks: list[str] = []
+    activity = Activity()
 
     def step(name: str) -> None:
+        activity.step(name)
         if name in doom:
             os.kill(os.getpid(), signal.SIGKILL)
         if nap := naps.pop(name, None):
@@ -64,6 +67,8 @@ def main() -> None:
             word, _, argument = line.decode().strip().partition(" ")
             if word == "die":
                 doom.append(argument)
+            elif word == "watch":
+                activity.wanted = True
             elif word == "end":
                 clients.end = 0.0
             elif word == "break" and argument:
@@ -101,10 +106,16 @@ def main() -> None:
             def report() -> None:
                 while not ended.wait(0.2):
                     say(counts=dict(clients.counts))
+                    report_activity()
+
+            def report_activity() -> None:
+                if activity.wanted:
+                    say(activity=activity.report(clients))
 
             threading.Thread(target=report, daemon=True).start()
             seconds = clients.run()
             ended.set()
+            report_activity()
             if recorder:
                 recorder.flush()
             counts = {name: clients.counts[name] for name in COUNTS}

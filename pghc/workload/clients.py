@@ -45,6 +45,7 @@ class Settings(TypedDict, total=False):
     look: bool  # read the region's primary after each acknowledged append, without waiting
     timeout: float  # of one append, 10 seconds by default
     in_flight: int  # instead of clients that wait for each answer, one client with so many appends in flight
+    think_seconds: float  # a client's pause between two appends, none by default
     seed: int  # of the clients' random choices
     segment_size: int | None  # entries per segment of the log, by default what the writer chooses
 
@@ -67,6 +68,7 @@ class Job:
     name: str = ""  # prefix of the clients' names, if the region has several jobs
     segment_size: int | None = None
     look: bool = False
+    think_seconds: float = 0.0
 
     @property
     def suffix(self) -> str:
@@ -82,6 +84,8 @@ class RegionClients:
         self.region = job.view.region
         self.counts: Counter[str] = Counter()
         self.errors: Counter[str] = Counter()
+        self.last_error = ""
+        self.unanswered: dict[str, float] = {}  # when each waiting client first sent its append
         self.latencies = array("d")
         self.lock = threading.Lock()
         self.end = math.inf
@@ -120,11 +124,15 @@ class RegionClients:
         turns = cycle(name for name in self.readers if name != self.node)
         seen = 0
         while time.monotonic() < self.end:
+            self.unanswered[process] = time.monotonic()
             seen = self._append(process, new_request_id(), seen)
+            del self.unanswered[process]
             reads = self.job.reads
             while reads > 0 and (reads >= 1 or chance.random() < reads):
                 seen = self._read(process, next(turns, self.node), seen)
                 reads -= 1
+            if self.job.think_seconds:
+                time.sleep(self.job.think_seconds)
 
     def _append(self, process: str, request_id: str, seen: int) -> int:
         tries = 3 if self.writer.exactly_once else 1
@@ -202,6 +210,7 @@ class RegionClients:
         with self.lock:
             self.counts[kind] += len(requests)
             self.errors[why] += len(requests)
+            self.last_error = why
 
     def close(self) -> None:
         self._opened.close()

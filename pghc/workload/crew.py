@@ -6,6 +6,7 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from collections import Counter
+from collections.abc import Callable
 from contextlib import ExitStack
 from typing import Any, Self
 
@@ -59,6 +60,10 @@ class Crew(ABC):
     @abstractmethod
     def results(self) -> list[tuple[str, dict[str, Any]]]:
         """The region and the numbers of each job."""
+
+    def watch(self, hear: Callable[[dict[str, Any]], None]) -> None:
+        """Call ``hear`` several times per second with each region's report, see `pghc.workload.activity`."""
+        raise BadInput("only clients in processes of their own can be watched", "Run the writer by its name.")
 
     def kill(self, region: str, step: str) -> None:
         """Kill the region's clients with SIGKILL as soon as one of them has done ``step``. Others replace them."""
