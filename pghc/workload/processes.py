@@ -10,7 +10,7 @@ import pickle
 import threading
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -61,6 +61,11 @@ class ClientProcesses(Crew):
 
     def _of(self, region: str) -> list[_Process]:
         return [lives[-1] for lives in self._lives if lives[-1].job.view.region == region]
+
+    def watch(self, hear: Callable[[dict[str, Any]], None]) -> None:
+        for lives in self._lives:
+            lives[-1].hear = hear
+            lives[-1].tell("watch")
 
     def kill(self, region: str, step: str) -> None:
         for process in self._of(region):
@@ -125,6 +130,7 @@ class _Process:
         self.heard: set[str] = set()
         self.doomed = self.gone = False
         self.began = 0.0
+        self.hear: Callable[[dict[str, Any]], None] = lambda _report: None
         self._error = ""
         self._news = threading.Condition()
         self._input, self._output = pipes
@@ -175,6 +181,8 @@ class _Process:
     def _listen(self) -> None:
         for line in self._output:
             message = json.loads(line)
+            if "activity" in message:
+                self.hear(message["activity"])
             with self._news:
                 self.counts = Counter(message.get("counts", self.counts))
                 self._error = message.get("error", self._error)
