@@ -30,6 +30,7 @@ html_static_path = ["_static"]
 html_extra_path = ["_build/extra"]
 html_css_files = ["site.css"]
 html_show_sphinx = True
+html_show_copyright = False
 html_copy_source = False
 html_show_sourcelink = False
 

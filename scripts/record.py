@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import shutil
 import sys
 import tempfile
 import time
@@ -12,10 +13,14 @@ from pathlib import Path
 
 from pghc.cluster.local.embedded import Embedded
 from pghc.live import show
+from pghc.live.events import field
 from pghc.live.show import Show
+from pghc.workload.chains import begin_chain
+from pghc.writers import NAMES
 
 KEPT = Path(__file__).resolve().parents[1] / "docs/recordings"
 LIMIT = 1_200_000  # bytes of all together
+PATIENCE_SECONDS = 240
 
 Order = dict[str, object]
 LINK: Order = {"source": "us-east", "target": "ap-south"}
@@ -31,29 +36,37 @@ MISFORTUNES: dict[str, list[tuple[Order, float]]] = {
         ({"do": "slow", **BACK, "delay_ms": 95}, 2),
     ],
     "cut": [({"do": "partition", **LINK}, 3), ({"do": "mend", **LINK}, 2)],
-    "killed": [({"do": "kill", "node": "eu-west-primary"}, 2), ({"do": "start", "node": "eu-west-primary"}, 2)],
-    # The rebuild is for the next recording: this one ends while the region is lost
-    "lost": [({"do": "lose", "name": "ap-south"}, 2), ({"do": "stop"}, 0), ({"do": "rebuild", "name": "ap-south"}, 1)],
+    "killed": [({"do": "kill", "node": "eu-west-primary"}, 3), ({"do": "start", "node": "eu-west-primary"}, 2)],
+    "quorum": [
+        ({"do": "kill", "node": "us-east-zookeeper"}, 1.5),
+        ({"do": "kill", "node": "ap-south-zookeeper"}, 4),
+        ({"do": "heal"}, 2),
+    ],
+    "lost": [({"do": "lose", "name": "ap-south"}, 3), ({"do": "rebuild", "name": "ap-south"}, 3)],
 }
-DONE = b'"k":"did"'
-WRITERS = ("causal", "naive")
+WRITERS = NAMES
+#: Clients pause between appends in these recordings, to keep them small: naive is fast, and a rebuild is long.
+THINK_SECONDS = {"naive": 0.15, "lost": 0.45}
 
 
 def record(backend: Embedded, writer: str, misfortune: str, path: Path) -> None:
     """Let one client in each region append while the misfortune happens, and save what the page shows."""
     backend.up()  # repairs the damage of the recording before
+    begin_chain([backend.view(name) for name in backend.topology.names])
     with closing(show.watch(backend)) as shown:
+        assert shown.control
+        shown.control.think_seconds = max(THINK_SECONDS.get(name, 0.0) for name in (writer, misfortune))
         time.sleep(1)
         shown.do({"do": "run", "writer": writer, "clients": 1, "seconds": 600})
-        wait_for(shown, b'"s":"running","w"')  # the run, not a server
-        time.sleep(1.5)
-        for order, pause in MISFORTUNES[misfortune] or [({"do": "stop"}, 0)]:
-            done = shown.stream.since(0)[1].count(DONE)
+        wait_for(shown, "run", state="running")
+        time.sleep(3)
+        for order, pause in MISFORTUNES[misfortune]:
+            before = shown.stream.last
             shown.do(order)
-            wait_for(shown, DONE, done + 1)
+            wait_for(shown, "did", before, name=order["do"])
             time.sleep(pause)
         shown.do({"do": "stop"})
-        wait_for(shown, b'"s":"done"')
+        wait_for(shown, "run", state="done")
         time.sleep(0.5)
         shown.save(path)
     shrink(path)
@@ -71,22 +84,33 @@ def shrink(path: Path) -> None:
     path.write_bytes(gzip.compress(content, mtime=0))
 
 
-def wait_for(shown: Show, event: bytes, count: int = 1, seconds: float = 240) -> None:
-    deadline = time.monotonic() + seconds
-    while (events := shown.stream.since(0)[1]).count(event) < count:
-        if b'"s":"failed"' in events or time.monotonic() > deadline:
-            raise RuntimeError(f"{event.decode()} did not happen: {events[-2000:].decode()}")
+def wait_for(shown: Show, kind: str, after: int = 0, **wanted: object) -> None:
+    """Wait for an event of this kind with these fields that follows event number ``after``."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while time.monotonic() < deadline:
+        after, news = shown.stream.since(after)
+        for event in json.loads(b"[" + news + b"]"):
+            if event["k"] == "did" and (error := field(event, "error")):
+                raise RuntimeError(error)
+            if event["k"] == kind and all(field(event, name) == value for name, value in wanted.items()):
+                return
         time.sleep(0.1)
+    raise RuntimeError(f"no event {kind} with {wanted} came within {PATIENCE_SECONDS} s")
 
 
 def main() -> int:
-    names = sys.argv[1:] or [f"{writer}-{misfortune}" for misfortune in MISFORTUNES for writer in WRITERS]
+    known = [f"{writer}-{misfortune}" for misfortune in MISFORTUNES for writer in WRITERS]
+    names = sys.argv[1:] or known
+    if unknown := set(names).difference(known):
+        sys.stderr.write(f"There is no recording {min(unknown)}. Choose from {', '.join(known)}.\n")
+        return 2
     with tempfile.TemporaryDirectory() as directory:
         backend = Embedded(Path(directory) / "cluster", owner=True)
         try:
             for name in names:
                 writer, _, misfortune = name.partition("-")
-                record(backend, writer, misfortune, path := KEPT / f"{name}.jsonl.gz")
+                record(backend, writer, misfortune, path := Path(directory) / f"{name}.jsonl.gz")
+                shutil.copyfile(path, KEPT / path.name)  # only a finished recording replaces the old one
                 sys.stdout.write(f"{path.stat().st_size:9,} bytes  {name}\n")
                 sys.stdout.flush()
         finally:

@@ -9,12 +9,14 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from importlib.resources import files
+from itertools import count
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pghc.cluster import Backend, CanKill, CanPartition, CanPause, CanReplace
+from pghc.cluster import Backend, CanKill, CanPartition, CanPause, CanReplace, Progress
 from pghc.errors import BadInput, PghcError
 from pghc.live.elsewhere import complete
+from pghc.live.events import make
 from pghc.live.observer import Observer
 from pghc.live.stream import Stream
 from pghc.workload import runs
@@ -93,6 +95,8 @@ class Control:
         self._crew: runs.Crew | None = None
         self._running = self._stopping = self._closed = False
         self._judged: tuple[int, Path | None] = -1, None  # chain and history of the last run
+        self._ids = count(1)
+        self.think_seconds = 0.0  # of the clients of later runs
         self._does: Mapping[str, Callable[..., None]] = {
             "run": self._run,
             "stop": self.stop,
@@ -106,8 +110,8 @@ class Control:
             "pause": lambda node: self._server(CanPause, "pause", node),
             "resume": lambda node: self._server(CanPause, "resume", node),
             "lose": lambda name: self._server(CanReplace, "lose", name),
-            "promote": lambda region, node: self._server(CanReplace, "promote", region, node),
-            "rebuild": lambda name: self._server(CanReplace, "rebuild", name),
+            "promote": lambda region, node, progress: self._server(CanReplace, "promote", region, node, progress),
+            "rebuild": lambda name, progress: self._server(CanReplace, "rebuild", name, progress),
             "heal": self._heal,
         }
 
@@ -155,14 +159,22 @@ class Control:
         raise BadInput(f"{key} cannot be {value!r}")
 
     def _try(self, name: str, said: str, given: Mapping[str, Any]) -> None:
+        number = next(self._ids)
+
+        def progress(step: str) -> None:
+            self._stream.put(make("doing", id=number, name=name, given=given, step=step))
+            self._observer.look()
+
+        progress("")
+        more = {"progress": progress} if name in _WITH_PROGRESS else {}
         error = None
         try:
-            self._does[name](**given)
+            self._does[name](**given, **more)
         except PghcError as trouble:
-            error = str(trouble)
+            error = _without_driver_text(trouble)
         except Exception as trouble:
             error = f"unexpected {type(trouble).__name__}: {trouble}"
-        self._stream.put({"k": "did", "t": _now(), "n": name, "x": said, "e": error})
+        self._stream.put(make("did", id=number, name=name, given=given, python=said, error=error))
         self._observer.look()
 
     # Runs
@@ -177,32 +189,48 @@ class Control:
 
         def tell(state: str, ok: int = 0, **more: Any) -> None:
             self._running = state not in ("done", "failed")  # first: the event may start the next run
-            self._stream.put({"k": "run", "t": _now(), "s": state, "w": writer, "c": clients, "ok": ok, **more})
+            self._stream.put(make("run", state=state, writer=writer, clients=clients, acknowledged=ok, **more))
 
         told = 0.0
 
         def progress(elapsed: float, ok: int, failed: int) -> None:
             nonlocal told
-            if elapsed - told >= 0.25:
-                told = elapsed
-                tell("running", ok, failed=failed, seconds=round(elapsed, 1))
+            if time.monotonic() - told >= 0.25:
+                told = time.monotonic()
+                tell(
+                    "running", ok, failed=failed, seconds=round(elapsed, 1), ending=self._stopping or elapsed >= seconds
+                )
 
         try:
             tell("starting")
             done = runs.run(
-                self._backend, writer, clients=clients, seconds=seconds, progress=progress, during=self._hold
+                self._backend,
+                writer,
+                clients=clients,
+                seconds=seconds,
+                think_seconds=self.think_seconds,
+                progress=progress,
+                during=self._hold,
             )
             tell("judging", done.appends)
             verdict = done.verdict
             self._judged = self._observer.chain, done.path
             first = verdict.anomalies[0] if verdict.anomalies else None
-            tell("done", done.appends, failed=done.failed + done.unknown, seconds=round(done.seconds, 1),
-                 v=verdict.valid, x=str(verdict), n=first.zk_id if first else None)  # fmt: skip
+            tell(
+                "done",
+                done.appends,
+                failed=done.failed + done.unknown,
+                seconds=round(done.seconds, 1),
+                valid=verdict.valid,
+                text=str(verdict),
+                number=first.zk_id if first else None,
+            )
         except BaseException as trouble:
-            tell("failed", x=str(trouble))
+            tell("failed", text=str(trouble))
             raise
 
     def _hold(self, crew: runs.Crew) -> None:
+        crew.watch(lambda report: self._stream.put(make("clients", **report)))
         self._crew = crew
         if self._stopping:
             crew.end()
@@ -225,12 +253,12 @@ class Control:
         for one, other in [(source, target), (target, source)][: 1 + both]:
             backend.set_link(one, other, **change)
 
-    def _server(self, protocol: type, what: str, *names: str) -> None:
+    def _server(self, protocol: type, what: str, *arguments: object) -> None:
         if not isinstance(self._backend, protocol):
             raise BadInput(f"the backend {self._backend.name} cannot {what} servers")
-        getattr(self._backend, what)(*names)
+        getattr(self._backend, what)(*arguments)
 
-    def _heal(self) -> None:
+    def _heal(self, progress: Progress) -> None:
         backend = self._backend
         if isinstance(backend, CanPause):
             for node in backend.status().nodes:
@@ -239,9 +267,18 @@ class Control:
                         backend.resume(node.name)
         if isinstance(backend, CanPartition):
             self._links.submit(backend.heal_links).result()
-        backend.up(lambda _step: None)
+        backend.up(progress)
 
 
+def _without_driver_text(trouble: PghcError) -> str:
+    """The error's sentences. The database driver's account of a failed connection is replaced."""
+    server, found, _ = trouble.what.partition(": connection failed")
+    if found:
+        return f"{server} does not answer. Look at its state on the map, repair it, and try again."
+    return str(trouble)
+
+
+_WITH_PROGRESS = ("promote", "rebuild", "heal")
 _LINK = {"source", "target"}
 _PARAMETERS: dict[str, set[str]] = {
     "run": {"writer", "clients", "seconds"},
@@ -253,7 +290,3 @@ _PARAMETERS: dict[str, set[str]] = {
     "promote": {"region", "node"},
     "heal": set(),
 }
-
-
-def _now() -> float:
-    return 1000 * time.time()

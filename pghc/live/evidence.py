@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pghc.chain import Row
+from pghc.live.events import make
 from pghc.live.stream import Event
 from pghc.verify.hashchain import fork
 from pghc.verify.verdict import named
@@ -57,7 +58,7 @@ class Evidence:
             return events
         if chain > self.chain:
             self._begin(chain, now)
-            events.append({"k": "chain", "t": now, "c": chain})
+            events.append(make("chain", now, position=chain))
         now = max(now, self._since)  # no event of a chain is older than the chain
         for row in rows:
             place = self._places.setdefault(row.zk_id, {})
@@ -68,7 +69,7 @@ class Evidence:
                 self._agreed = max(self._agreed, row.zk_id)
         self._verified[region] = max(self._verified[region], verified)
         if broken:
-            events.append({"k": "bad", "t": now, "r": region, "n": broken[0], "x": broken[1]})
+            events.append(make("bad", now, region=region, number=broken[0], text=broken[1]))
             self._offends(*broken)
         while len(self._places) > PLACES:
             del self._places[next(iter(self._places))]
@@ -87,7 +88,7 @@ class Evidence:
         sentence = fork(rows, "", [f"{named(row)} in the chain of {where[row]}" for row in rows]).explanation
         self._offends(zk_id, sentence)
         held = {name: row[1:] for name, row in place.items()}
-        return [{"k": "rivals", "t": now, "n": zk_id, "x": sentence, "rows": held}]
+        return [make("rivals", now, number=zk_id, text=sentence, rows=held)]
 
     def _offends(self, zk_id: int, sentence: str) -> None:
         if self._offence is None or zk_id <= self._offence[0]:
@@ -99,4 +100,4 @@ class Evidence:
         if said == self._said:
             return []
         self._said = said
-        return [{"k": "verdict", "t": now, "v": said[0], "n": said[1], "x": said[2]}]
+        return [make("verdict", now, valid=said[0], number=said[1], text=said[2])]

@@ -6,6 +6,7 @@ a row was committed and when it arrived, and ZooKeeper when a log entry was crea
 
 from __future__ import annotations
 
+import json
 import socket
 import threading
 import time
@@ -16,10 +17,12 @@ from typing import Any, NamedTuple, Self
 from uuid import UUID
 
 import psycopg
+from kazoo.exceptions import NoNodeError
 
 from pghc.chain import ROOT, Row, link
 from pghc.cluster import Backend, CanPartition
 from pghc.errors import PghcError
+from pghc.live.events import field, make
 from pghc.live.evidence import Evidence, stride
 from pghc.live.stream import Event, Stream
 from pghc.sequencer import Sequencer
@@ -27,24 +30,35 @@ from pghc.store import CHANNEL, BoundedConnection
 from pghc.topology import View
 from pghc.verify.hashchain import verify_chain
 from pghc.workload.latency import round_trips
+from pghc.workload.lease import USERS, Holder
+from pghc.zookeeper import LOST
 
-#: Seconds between two reads: of a changed primary, a replica, the links, ZooKeeper, and all round trips.
-NEWS, REPLICA, WAN, ZOOKEEPER, DISTANCES = 0.05, 0.15, 0.5, 1.0, 20.0
-#: How much to do at once: rows to read, log entries to ask for, links to recompute.
-ROWS, NUMBERS, LINKS = 300, 30, 200_000
+# Seconds between two reads
+NEWS = 0.05  # of a primary that has changed
+REPLICA = 0.15
+WAN = 0.5  # of the links, and of the status
+ZOOKEEPER = 1.0
+LEASE_SECONDS = 0.5
+DISTANCES = 20.0  # of all round trips
+
+# How much to do at once
+ROWS = 300  # rows to read
+NUMBERS = 30  # log entries to ask for
+LINKS = 200_000  # links to recompute
+
 #: Pages of pghc.request that hold the newest arrivals. Each session fills one.
 PAGES = 16
 
 _MARK = """select position, zk_id, hash, chain, coalesce((select max(zk_id) from public.chain), 0),
                   1000 * extract(epoch from clock_timestamp())::float, pg_relation_size('pghc.request') / 8192
            from pghc.cursor"""
-_ROWS = """
+_ROWS = f"""
     select e.zk_id, e.node_id, e.hash, 1000 * extract(epoch from pg_xact_commit_timestamp(e.x))::float,
            coalesce((pg_xact_commit_timestamp_origin(e.x)).roident, 0)::int, r.request_id, r.position,
            1000 * extract(epoch from r.seen)::float
-    from (select c.*, c.xmin as x from public.chain c where {} order by zk_id desc limit 300) e
+    from (select c.*, c.xmin as x from public.chain c where {{}} order by zk_id desc limit {ROWS}) e
     left join (select * from pghc.request where ctid >= %s::tid) r using (zk_id)
-    order by e.zk_id"""
+    order by e.zk_id"""  # noqa: S608  # only a constant is inserted
 _ALL_NEW = _ROWS.format("c.zk_id > %s or c.zk_id = any(%s) or c.zk_id between %s and %s")
 _SOME_NEW = _ROWS.format("c.zk_id = any(%s) or c.zk_id between %s and %s")
 
@@ -68,9 +82,13 @@ class Observer:
         self._evidence, self._lock = Evidence(topology.names), threading.Lock()
         self._states: dict[str, tuple[str, str]] = {}
         self._primaries: dict[str, str] = {}
-        self._stop, self._amiss = threading.Event(), threading.Event()
+        self._stop = threading.Event()
+        self._amiss = threading.Event()  # the status is needed
+        self._ordered = threading.Event()  # a link may have changed
         self._unnumbered: dict[int, None] = {}
-        works: list[Callable[[], None]] = [self._zookeepers, self._numbers, self._cluster, self._distances]
+        self._writer = ""
+        self._writer_read = 0.0
+        works: list[Callable[[], None]] = [self._zookeepers, self._numbers, self._links, self._cluster, self._distances]
         for region in topology.regions:
             works.append(_Primary(self, self._views[region.name]).run)
             works += [partial(self._replica, self._views[region.name], node) for node in region.databases]
@@ -80,7 +98,7 @@ class Observer:
 
     def close(self) -> None:
         self._stop.set()
-        self._amiss.set()
+        self.look()
         deadline = time.monotonic() + 5
         for thread in self._threads:
             thread.join(max(deadline - time.monotonic(), 0.01))
@@ -94,6 +112,7 @@ class Observer:
     def look(self) -> None:
         """Look at the cluster now, because something was done to it."""
         self._amiss.set()
+        self._ordered.set()
 
     def wait(self, seconds: float) -> bool:
         return self._stop.wait(seconds)
@@ -116,7 +135,7 @@ class Observer:
             if self._states.get(node) == (state, detail):
                 return
             self._states[node] = state, detail
-        self.stream.put({"k": "up", "t": _now(), "v": node, "s": state, "d": detail})
+        self.stream.put(make("up", server=node, state=state, detail=detail))
 
     def silent(self, node: str) -> None:
         """A server did not answer. The cluster's status will say why."""
@@ -130,14 +149,14 @@ class Observer:
         self, region: str, mark: Event, rows: Sequence[Event], verified: int, broken: tuple[int, str] | None, chain: int
     ) -> None:
         """Report the new rows of a primary, and the conclusions from them."""
-        seen = [Row(event["n"], event["d"], event["h"]) for event in rows]
+        seen = [Row(field(event, "number"), field(event, "node"), field(event, "hash")) for event in rows]
         with self._lock:
             self.stream.put(*self._evidence.take(mark["t"], region, chain, seen, verified, broken))
             if chain == self._evidence.chain:
                 self.stream.put(*rows, mark)
                 for event in rows[-NUMBERS:]:
-                    if event["o"] != "mesh" and event["p"] is not None:
-                        self._unnumbered[event["p"]] = None
+                    if field(event, "origin") != "mesh" and field(event, "position") is not None:
+                        self._unnumbered[field(event, "position")] = None
             while len(self._unnumbered) > 4 * NUMBERS:
                 del self._unnumbered[next(iter(self._unnumbered))]
 
@@ -159,7 +178,7 @@ class Observer:
             if news := self._primaries.get(region) != node:
                 self._primaries[region] = node
         if news:
-            self.stream.put({"k": "role", "t": _now(), "v": region, "d": node})
+            self.stream.put(make("role", region=region, primary=node))
         return node
 
     def _replica(self, view: View, node: str) -> None:
@@ -178,8 +197,8 @@ class Observer:
                             break  # it was promoted
                         self.state(node, "running")  # each time, because a status may be older than the server's return
                         if found != before:
-                            mark = {"w": found[0], "m": found[0], "c": found[1]}
-                            self.stream.put({"k": "at", "t": _now(), "v": node, **mark})
+                            top, chain = found
+                            self.stream.put(make("at", server=node, complete=top, greatest=top, chain=chain))
                             before = found
             except psycopg.Error:
                 self.silent(node)
@@ -214,34 +233,53 @@ class Observer:
                         with self._lock:
                             for position in asked:
                                 self._unnumbered.pop(position, None)
-                        self.stream.put(*({"k": "num", "t": t, "p": p} for p, t in times.items()))
+                        self.stream.put(*(make("num", at, position=position) for position, at in times.items()))
+                        self._user(sequencer)
             except PghcError:
                 self.wait(1.0)
 
-    def _cluster(self) -> None:
-        """Watch the links, and ask for the status of servers that do not answer."""
+    def _user(self, sequencer: Sequencer) -> None:
+        """Report which writer runs. The lease names it, also for a run of a terminal or a notebook."""
+        if time.monotonic() < self._writer_read + LEASE_SECONDS:
+            return
+        self._writer_read = time.monotonic()
+        client = sequencer.client
+        with suppress(NoNodeError, *LOST):
+            leases = [client.get_async(f"{USERS}/{name}") for name in client.get_children_async(USERS).get(timeout=2)]
+            uses = {Holder(*json.loads(lease.get(timeout=2)[0])).what for lease in leases}
+            writer = uses.pop().partition("a run of ")[2] if len(uses) == 1 else ""
+            if writer != self._writer:
+                self._writer = writer
+                self.stream.put(make("user", writer=writer))
+
+    def _links(self) -> None:
+        """Watch the links, in a thread that a slow status does not hold up."""
         links: dict[tuple[str, str], tuple[float, str]] = {}
-        asked = 0.0
+        while not self.stopped and isinstance(self.backend, CanPartition):
+            self._ordered.clear()
+            with suppress(PghcError):
+                for at in self.backend.links():
+                    if links.get((at.source, at.target)) != (at.delay_ms, at.state):
+                        links[at.source, at.target] = at.delay_ms, at.state
+                        self.stream.put(
+                            make("link", source=at.source, target=at.target, delay=at.delay_ms, state=at.state)
+                        )
+            self._ordered.wait(WAN)
+
+    def _cluster(self) -> None:
+        """Ask for the status of servers that do not answer."""
         while not self.stopped:
-            amiss = self._amiss.wait(WAN)
+            if not self._amiss.wait(WAN) or self.stopped:
+                continue
             self._amiss.clear()
             with suppress(PghcError):
-                if isinstance(self.backend, CanPartition):
-                    for at in self.backend.links():
-                        if links.get((at.source, at.target)) != (at.delay_ms, at.state):
-                            links[at.source, at.target] = at.delay_ms, at.state
-                            here = {"a": at.source, "b": at.target, "ms": at.delay_ms, "s": at.state}
-                            self.stream.put({"k": "link", "t": _now(), **here})
-                if amiss and time.monotonic() > asked + 0.5 and not self.stopped:
-                    for node in self.backend.status().nodes:
-                        with self._lock:
-                            ours = self._states.get(node.name, ("", ""))
-                        if node.role == "api" or ours[0] != "running" or node.state not in ("running", "unreachable"):
-                            state = "lost" if node.lack and node.state == "stopped" else node.state
-                            self.state(node.name, state, node.detail if node.role != "zookeeper" else ours[1])
-                    asked = time.monotonic()
-            if amiss:
-                self.wait(0.3)
+                for node in self.backend.status().nodes:
+                    with self._lock:
+                        ours = self._states.get(node.name, ("", ""))
+                    if node.role == "api" or ours[0] != "running" or node.state not in ("running", "unreachable"):
+                        state = "lost" if node.lack and node.state == "stopped" else node.state
+                        self.state(node.name, state, node.detail if node.role != "zookeeper" else ours[1])
+            self.wait(WAN)
 
     def _distances(self) -> None:
         """Measure round trips while no link is cut."""
@@ -249,7 +287,7 @@ class Observer:
             with suppress(PghcError):
                 if not isinstance(self.backend, CanPartition) or all(x.state == "open" for x in self.backend.links()):
                     for (source, target), took in round_trips(self._views, 3).items():
-                        self.stream.put({"k": "trip", "t": _now(), "a": source, "b": target, "ms": round(took, 1)})
+                        self.stream.put(make("trip", source=source, target=target, took=round(took, 1)))
             self.wait(DISTANCES)
 
 
@@ -299,13 +337,13 @@ class _Primary:
         fresh = self._fresh(connection, mark, top, wanted)
         rows = [self._event(row, now, log) for row in fresh]
         self._answered = wanted if top >= wanted[1] else (0, 0)
-        have = {row["n"] for row in rows}
+        have = {field(row, "number") for row in rows}
         if top - seen.top <= ROWS:
             holes = [*self._missing, *range(max(seen.top, mark) + 1, top)]
             self._missing = [n for n in holes if n > mark and n not in have][-ROWS:]
         self._seen = Seen(chain, mark, max(top, seen.top), pages)
         broken = self._recompute(connection, mark)
-        event = {"k": "at", "t": now, "v": self._node, "w": mark, "m": top, "c": chain, "h": digest[:8]}
+        event = make("at", now, server=self._node, complete=mark, greatest=top, chain=chain, hash=digest[:8])
         self._observer.tell(self._view.region, event, rows, self._verified, broken, chain)
         self._observer.stream.put(*self._breaks(rows, now))
 
@@ -323,30 +361,33 @@ class _Primary:
     def _event(self, row: Sequence[Any], now: float, log: int) -> Event:
         zk_id, node_id, digest, committed, origin, request, position, seen = row
         came = "here" if origin == 0 else "log" if origin == log else "mesh"
-        at = seen if came == "mesh" else committed
-        return {
-            "k": "row",
-            "r": self._view.region,
-            "t": at or now,
-            "s": int(at is not None),
-            "n": zk_id,
-            "d": node_id,
-            "h": digest,
-            "p": position,
-            "a": taken_at(request),
-            "c": committed,
-            "o": came,
-        }
+        if came == "log":  # under a replication origin, the commit's timestamp is not the present time
+            committed = None
+        at = committed if came == "here" else seen
+        return make(
+            "row",
+            at or now,
+            region=self._view.region,
+            timed=int(at is not None),
+            number=zk_id,
+            node=node_id,
+            hash=digest,
+            position=position,
+            asked=taken_at(request),
+            committed=committed,
+            origin=came,
+        )
 
     def _breaks(self, rows: Sequence[Event], now: float) -> Iterator[Event]:
         """Events for each row whose hash does not follow from the known row before it."""
-        hashes, fresh = self._hashes, {row["n"]: row for row in rows}
-        hashes.update((n, row["h"]) for n, row in fresh.items())
-        self._nodes.update((n, row["d"]) for n, row in fresh.items())
+        hashes = self._hashes
+        fresh = {field(row, "number"): row for row in rows}
+        hashes.update((n, field(row, "hash")) for n, row in fresh.items())
+        self._nodes.update((n, field(row, "node")) for n, row in fresh.items())
         for n in sorted({*fresh, *(n + 1 for n in fresh)} & self._nodes.keys()):
             if n - 1 in hashes and link(n, self._nodes[n], hashes[n - 1]) != hashes[n]:
                 why = f"entry {n} of {self._nodes[n]} in {self._view.region} does not follow from the entry before it"
-                yield {"k": "bad", "t": now, "r": self._view.region, "n": n, "x": why}
+                yield make("bad", now, region=self._view.region, number=n, text=why)
         while len(hashes) > 2 * ROWS:
             n = next(iter(hashes))
             del hashes[n]
@@ -373,7 +414,3 @@ class _Primary:
 def taken_at(request: UUID | None) -> int | None:
     """When a client made this request id, in milliseconds since 1970. None if the id holds no time."""
     return request.int >> 80 if request and request.version == 7 else None
-
-
-def _now() -> float:
-    return 1000 * time.time()

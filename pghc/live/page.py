@@ -26,6 +26,7 @@ from msgspec.json import decode, encode
 from pghc.api.access import refusal
 from pghc.api.settings import NO_TELEMETRY
 from pghc.errors import BadInput, PghcError
+from pghc.live.script import script
 from pghc.live.show import PACE, Show
 
 #: Greatest size of an order in bytes; number of streams of /events that may be open at once.
@@ -58,7 +59,8 @@ def create(show: Show, token: str, ending: Callable[[], bool] = lambda: False) -
         return answer
 
     def static(name: str, kind: str) -> Callable[[], Response]:
-        return lambda: Response(files("pghc.live").joinpath("static", name).read_bytes(), media_type=kind)
+        content = script() if name == "live.js" else files("pghc.live").joinpath("static", name).read_bytes()
+        return lambda: Response(content, media_type=kind)
 
     for path, (name, kind) in STATIC.items():
         app.get(path)(static(name, kind))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import gzip
 from base64 import b64encode
-from importlib.resources import files
 from pathlib import Path
 
 from msgspec.json import encode
 
 from pghc.live.saved import load_saved
+from pghc.live.script import script, style
 
 _PAGE = """\
 <!doctype html>
@@ -33,13 +33,7 @@ style-src 'unsafe-inline'; img-src data:">
 const bytes = Uint8Array.from(atob("%(kept)s"), (each) => each.charCodeAt(0));
 const unpacked = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"));
 const kept = await new Response(unpacked).json();
-const model = {
-  get: () => kept.view,
-  on: (_, hear) => hear({ now: 0, events: kept.events }),
-  off: () => {},
-  send: () => {},
-};
-render({ model, el: document.getElementById("pghc-recording") });
+play(document.getElementById("pghc-recording"), kept.view, kept.events);
 </script>
 </body>
 </html>
@@ -51,9 +45,8 @@ def recording(path: Path) -> str:
     view, stream = load_saved(path)
     _, events = stream.since(0)
     kept = b'{"view":' + encode(view) + b',"events":[' + events + b"]}"
-    static = files("pghc.live").joinpath("static")
     return _PAGE % {
-        "style": static.joinpath("live.css").read_text(encoding="utf-8"),
-        "script": static.joinpath("live.js").read_text(encoding="utf-8"),
+        "style": style(),
+        "script": script(),
         "kept": b64encode(gzip.compress(kept, mtime=0)).decode(),
     }

@@ -18,6 +18,7 @@ from pghc.chain import Row
 from pghc.cluster import Backend
 from pghc.errors import BadInput
 from pghc.live.control import coasts, hello
+from pghc.live.events import make
 from pghc.live.stream import Event, Stream
 from pghc.store import Primary
 from pghc.topology import load
@@ -131,7 +132,7 @@ def _plain_events(path: Path) -> Iterator[Event]:
     last = 0.0
     tops: dict[str, tuple[float, int, str]] = {}  # region to time, entry and node of its last mark
     finals: dict[str, tuple[str, list[Row]]] = {}
-    yield {"k": "chain", "t": 0, "c": 0}
+    yield make("chain", 0, position=0)
     for event in history.read(path):
         now = (event.time - base) / 1e6
         last = max(last, now)
@@ -145,7 +146,7 @@ def _plain_events(path: Path) -> Iterator[Event]:
             yield _row(event.region, now, event.value, 1, asked.get(event.request_id), "here")
             said, top, before = tops.get(event.region, (-APART, 0, f"{event.region}-primary"))
             if node != before:
-                yield {"k": "role", "t": now, "v": event.region, "d": node}
+                yield make("role", now, region=event.region, primary=node)
             top = max(top, event.value.zk_id)
             if node != before or now >= said + APART:
                 yield _at(now, node, None, top)
@@ -158,16 +159,28 @@ def _plain_events(path: Path) -> Iterator[Event]:
             if told.get(row) != region:
                 yield _row(region, last, row, 0, None, "mesh")
         if node != tops.get(region, (0, 0, f"{region}-primary"))[2]:
-            yield {"k": "role", "t": last, "v": region, "d": node}
+            yield make("role", last, region=region, primary=node)
         whole = next((n for n, row in enumerate(rows) if row.zk_id != n + rows[0].zk_id), len(rows))
         yield _at(last, node, rows[whole - 1].zk_id if rows else 0, rows[-1].zk_id if rows else 0)
 
 
 def _at(now: float, node: str, whole: int | None, top: int) -> Event:
     """A mark: the server has every entry up to ``whole`` (None: unknown), and its greatest is ``top``."""
-    return {"k": "at", "t": now, "v": node, "w": whole, "m": top, "c": 0}
+    return make("at", now, server=node, complete=whole, greatest=top, chain=0)
 
 
 def _row(region: str, at: float, row: Row, sure: int, taken: float | None, came: str) -> Event:
-    values = {"n": row.zk_id, "d": row.node_id, "h": row.hash, "a": taken, "c": at if came == "here" else None}
-    return {"k": "row", "r": region, "t": at, "s": sure, "p": None, "o": came, **values}
+    committed = at if came == "here" else None
+    return make(
+        "row",
+        at,
+        region=region,
+        number=row.zk_id,
+        node=row.node_id,
+        hash=row.hash,
+        timed=sure,
+        asked=taken,
+        committed=committed,
+        position=None,
+        origin=came,
+    )

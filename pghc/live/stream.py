@@ -1,24 +1,4 @@
-"""The events of the last minutes.
-
-An event is a dictionary. ``k`` is its kind, and ``t`` its time in milliseconds since 1970, by the clock of its source.
-=======  ===========================================================================================================
-row      region ``r`` has entry ``n`` of node ``d`` with hash ``h`` since ``t``; ``s``: its server reported ``t``.
-         A client sent it at ``a``, a primary committed it at ``c``, and its log position is ``p``. ``o`` is its origin:
-         written "here", or received through the "mesh" or from the "log"
-num      ZooKeeper assigned log position ``p``
-at       server ``v`` has every entry up to ``w``; ``m`` is its greatest entry
-up       server ``v`` is ``s``: running, paused, stopped, lost, unreachable or rebuilding; ``d`` says more
-role     region ``v`` has the primary ``d``
-link     the link from region ``a`` to ``b`` has a delay of ``ms`` and is ``s``: open, cut or reset
-trip     a round trip between ``a`` and ``b`` takes ``ms``, as measured
-chain    a new chain begins at log position ``c``
-bad      in region ``r`` the hash of entry ``n`` is wrong; ``x`` explains it
-rivals   several entries have number ``n``: ``rows`` by region; ``x`` explains it
-verdict  ``v`` true: valid up to ``n``; false: entry ``n`` is wrong, and ``x`` explains it; null: no entries
-run      the run is ``s``: starting, running, judging, done or failed; writer ``w`` has ``ok`` appends so far
-did      order ``x`` was carried out; ``e``: its error
-=======  ===========================================================================================================
-"""
+"""The events of the last minutes. `pghc.live.events` makes them."""
 
 from __future__ import annotations
 
@@ -34,9 +14,9 @@ Event = dict[str, Any]
 SPAN, MOST = 5 * 60_000, 60_000
 #: The latest event per key of these kinds is never dropped, because it describes the present state.
 _STATE = {
-    **dict.fromkeys(("at", "up", "role"), "v"),
+    **dict.fromkeys(("at", "up", "role", "clients"), "v"),
     **dict.fromkeys(("link", "trip"), "ab"),
-    **dict.fromkeys(("chain", "verdict", "run"), ""),
+    **dict.fromkeys(("chain", "verdict", "run", "user"), ""),
     "bad": "r",
 }
 

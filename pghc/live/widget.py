@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 import time
-from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
@@ -13,9 +12,8 @@ import traitlets
 from msgspec.json import decode
 
 from pghc.errors import BadInput
+from pghc.live.script import script, style
 from pghc.live.show import PACE, Show
-
-_STATIC = files("pghc.live").joinpath("static")
 
 
 class Watch(anywidget.AnyWidget):
@@ -24,8 +22,8 @@ class Watch(anywidget.AnyWidget):
     The view is updated while a cell runs. Its buttons work only when no cell runs.
     """
 
-    _esm = _STATIC.joinpath("live.js").read_text(encoding="utf-8")
-    _css = _STATIC.joinpath("live.css").read_text(encoding="utf-8")
+    _esm = script()
+    _css = style()
     _hello = traitlets.Dict().tag(sync=True)
 
     def __init__(self, show: Show) -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Locator, Page, expect
 
 from pghc.live import page as live
 from pghc.live.show import Show
@@ -40,20 +41,31 @@ def serving(shown: Show) -> Iterator[Address]:
 
 
 @contextmanager
-def looking(browser: Browser, address: Address, width: int = 1440, **options: Any) -> Iterator[Page]:
-    context = browser.new_context(viewport={"width": width, "height": 900}, accept_downloads=True, **options)
+def opened(browser: Browser, width: int = 1440, height: int = 900, **options: Any) -> Iterator[Page]:
+    """An empty tab. An error of a page in it fails the test."""
+    context = browser.new_context(viewport={"width": width, "height": height}, accept_downloads=True, **options)
     complaints: list[str] = []
     page = context.new_page()
     page.set_default_timeout(1000 * SECONDS)
     page.on("pageerror", lambda error: complaints.append(str(error)))
     page.on("console", lambda message: complaints.append(message.text) if message.type == "error" else None)
     try:
-        page.goto(address)
-        page.wait_for_selector('[data-part="when"]:not(:empty)')  # drawn: before that nothing is in its place
         yield page
     finally:
         context.close()
     assert complaints == []
+
+
+@contextmanager
+def looking(browser: Browser, address: Address, width: int = 1440, height: int = 900, **options: Any) -> Iterator[Page]:
+    with opened(browser, width, height, **options) as page:
+        page.goto(address)
+        page.wait_for_selector('[data-part="when"]:not(:empty)')  # drawn: before that nothing is in its place
+        yield page
+
+
+def part(page: Page, name: str) -> Locator:
+    return page.locator(f'[data-part="{name}"]')
 
 
 def verdict(page: Page) -> str:
@@ -62,10 +74,10 @@ def verdict(page: Page) -> str:
 
 def run(page: Page, writer: str) -> None:
     """Start a run with the mouse. It is on until it is stopped, however long the rest takes."""
-    page.select_option("#pghc-writer", writer)
-    page.select_option("#pghc-seconds", "600")
+    page.check(f'.writers [value="{writer}"]')
+    page.select_option('[data-field="seconds"]', "600")
     page.click('[data-do="run"]')
-    expect(page.locator('[data-part="run"]')).to_contain_text("acknowledged")
+    expect(page.locator('[data-part="run"]')).to_contain_text(re.compile(f"{writer}: [0-9,]+ appends? acknowledged"))
 
 
 def stop(page: Page) -> None:

@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from browsing import Address, looking, serving
+from browsing import Address, looking, opened, serving
 from clusters import begun
 from playwright.sync_api import Browser, Page, sync_playwright
 
@@ -36,6 +36,13 @@ def chromium() -> Iterator[Browser]:
         browser = playwright.chromium.launch(executable_path=found, args=["--no-sandbox"])
         yield browser
         browser.close()
+
+
+@pytest.fixture(scope="module")
+def tab(chromium: Browser) -> Iterator[Page]:
+    """One tab for all recordings of a file, which saves most of the time. Recordings begin paused in it."""
+    with opened(chromium, reduced_motion="reduce") as page:
+        yield page
 
 
 @pytest.fixture

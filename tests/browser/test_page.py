@@ -5,14 +5,16 @@ from __future__ import annotations
 import gzip
 import json
 import re
+import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from browsing import SECONDS, done, looking, run, serving, stop, verdict
+from browsing import SECONDS, done, looking, part, run, serving, stop, verdict
 from playwright.sync_api import Browser, Locator, Page, expect
 from waiting import until
 
@@ -24,6 +26,7 @@ from pghc.live.recording import recording
 from pghc.live.stream import Event, Stream
 from pghc.verify.checker import check
 from pghc.verify.history import Final, Recorder, read
+from pghc.workload import runs
 
 RECORDED = Path(__file__).parents[2] / "docs/recordings/causal-none.jsonl.gz"
 
@@ -56,17 +59,19 @@ def actions(page: Page) -> list[str]:
 def test_naive_writers_fork_the_chain_and_the_page_names_the_rivals_and_the_next_step(
     page: Page, tmp_path: Path
 ) -> None:
-    expect(page.locator('[data-part="hint"]')).to_contain_text("Begin here: press Start")
-    run(page, "naive")
+    expect(part(page, "headline")).to_have_text("Can 3 regions agree on one order?")
+    expect(part(page, "why")).to_contain_text("takes 40 to 95 ms one way")
+    page.select_option('[data-field="seconds"]', "600")
+    page.get_by_role("button", name="Start naive").click()
+    expect(part(page, "headline")).to_have_text("Each region counts alone, so the chain has forked")
     expect(page.locator("[data-rival]").first).to_be_visible()
     expect(page.locator('[data-part="ends"]')).to_contain_text("the first wrong one")
     stop(page)
     judged = check(read(saved(page, tmp_path / "h.jsonl.gz")))
-    assert judged.reason in verdict(page)
+    expect(part(page, "detail")).to_contain_text(judged.reason)
     assert f"Invalid: entry {judged.anomalies[0].zk_id:,}" in verdict(page)
-    whole = "(sentence) => sentence.scrollHeight <= sentence.clientHeight"
-    assert page.locator('[data-part="verdict"] .sentence').evaluate(whole), "part of the verdict is hidden"
-    expect(page.locator('[data-part="hint"]')).to_contain_text("Start begins a new one")
+    assert not re.search("[0-9a-f]{8}", verdict(page)), "hashes are folded away"
+    expect(page.get_by_role("button", name="Start numbered")).to_be_visible()
 
 
 def test_causal_writers_are_valid_and_the_numbers_are_those_of_the_saved_history(page: Page, tmp_path: Path) -> None:
@@ -77,7 +82,7 @@ def test_causal_writers_are_valid_and_the_numbers_are_those_of_the_saved_history
     events = list(read(path))
     judged = check(events)
     assert judged.valid
-    assert judged.reason in verdict(page)
+    expect(part(page, "detail")).to_contain_text(judged.reason)
     acknowledged = sum(isinstance(event.value, Row) for event in events)
     assert f"finished, {acknowledged:,} appends" in page.inner_text('[data-part="run"]')
     chains: Counter[str] = Counter()
@@ -96,18 +101,22 @@ def test_faults_are_drawn_and_repair_all_ends_them(page: Page, cluster: Embedded
     page.click('.inspector [data-do="partition"]')
     expect(label).to_contain_text("cut")
     expect(page.locator(".wire.cut")).to_have_count(2)
+    choose_link(page)
     page.click('.inspector [data-do="mend"]')
     expect(label).not_to_contain_text("cut")
+    choose_link(page)
     slider = page.locator('[aria-label="Delay from us-east to ap-south, milliseconds"]')
     slider.fill("400")
     slider.dispatch_event("change")
-    expect(label).to_contain_text(re.compile("(≈ 495|4[5-9][0-9]|5[0-3][0-9]) ms"))  # as set, or measured meanwhile
+    expect(label).to_have_text("slow: 495 ms round trip")
+    expect(page.locator(".wire.slow")).to_have_count(1)
+    page.keyboard.press("Escape")
     for server, action, state in (("ap-south-replica-1", "kill", "stopped"), ("eu-west-replica-1", "pause", "paused")):
         page.click(f'[data-server="{server}"]')
         page.click(f'.inspector [data-do="{action}"]')
         expect(page.locator(f'[data-server="{server}"]')).to_have_class(re.compile(state))
     repair.click()
-    done(page, "lab.backend.up()")
+    done(page, "Finished Repair all")
     expect(repair).to_be_disabled()
     assert all(link.delay_ms == link.nominal_ms for link in cluster.links())
     until("every server answers", lambda: cluster.status().healthy, SECONDS)
@@ -122,24 +131,67 @@ def test_the_keyboard_alone_breaks_causality_and_cuts_a_link(page: Page) -> None
             page.keyboard.press("Tab")
         raise AssertionError(f"Tab never comes to {selector}")
 
-    tab_to('[data-do="run"]', within=5)  # what a visitor looks for comes first
+    tab_to('[data-do="run"]', within=8)  # what a visitor looks for comes first
     tab_to('[data-link="us-east ap-south"]')
     page.keyboard.press("Enter")  # the focus moves to the actions
     tab_to('.inspector [data-do="partition"]')
     page.keyboard.press("Enter")
     expect(page.locator('[data-link="us-east ap-south"]')).to_contain_text("cut")
+    expect(page.locator('[data-link="us-east ap-south"]')).to_be_focused()
+    page.keyboard.press("Enter")
     tab_to('[data-do="mend"]')
     page.keyboard.press("Enter")
     expect(page.locator('[data-link="us-east ap-south"]')).not_to_contain_text("cut")
     tab_to("footer button")
-    tab_to("#pghc-writer")
-    page.keyboard.press("Home")
     tab_to('[data-do="run"]')
     page.keyboard.press("Enter")
     expect(page.locator('[data-part="verdict"]')).to_contain_text("Invalid: entry")
     tab_to('[data-do="stop"]')
     page.keyboard.press("Enter")
     expect(page.locator('[data-part="run"]')).to_contain_text("finished,", timeout=120_000)
+
+
+def test_a_run_of_another_program_is_explained_and_a_second_run_is_refused(page: Page, cluster: Embedded) -> None:
+    def look(crew: runs.Crew) -> None:
+        seen.wait(5 * SECONDS)
+        crew.end()
+
+    seen = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        other = pool.submit(runs.run, cluster, "broadcast", clients=1, seconds=600, during=look)
+        try:
+            expect(part(page, "headline")).to_have_text("Every region applies the same log in the same order")
+            expect(part(page, "run")).to_have_text("broadcast, started by another program")
+            page.check('.writers [value="naive"]')
+            page.click('[data-do="run"]')
+            expect(part(page, "error")).to_contain_text(
+                "Could not run naive. The chain is in use by a run of broadcast"
+            )
+            expect(part(page, "headline")).to_have_text("Every region applies the same log in the same order")
+        finally:
+            seen.set()
+        other.result()
+    expect(part(page, "headline")).to_have_text("The run of broadcast has ended")
+
+
+@pytest.mark.slow
+def test_one_click_replaces_the_running_writer_and_a_second_tab_shows_it(
+    chromium: Browser, address: str, page: Page
+) -> None:
+    run(page, "numbered")
+    expect(part(page, "headline")).to_have_text("Every entry has its own number, but links are broken")
+    page.get_by_role("button", name="Start causal").click()
+    expect(part(page, "headline")).to_have_text("Each writer takes a number and waits for its turn", timeout=180_000)
+    assert "Invalid" not in verdict(page)
+    with looking(chromium, address) as second:
+        expect(second.locator('.writers [value="causal"]')).to_be_checked()
+        expect(part(second, "same")).to_contain_text("--writer causal")
+    expect(part(page, "verdict")).to_contain_text(re.compile(r"Valid up to entry \d\d"))
+    page.click('[data-do="follow"]')
+    expect(part(page, "headline")).to_contain_text("written with causal")
+    page.keyboard.press("Escape")
+    expect(page.locator('[data-do="now"]')).to_have_class("now on")
+    stop(page)
 
 
 # How a state is drawn
@@ -157,6 +209,7 @@ def told(chromium: Browser, directory: Path, **options: object) -> Iterator[tupl
     backend = Embedded(directory / "none")
     for name, _, role in hello(backend)["servers"]:
         put(k="up", v=name, s="running", d="follower" if role == "zookeeper" else "")
+    put(k="up", v="eu-west-zookeeper", s="running", d="leader")
     for a, b in backend.topology.pairs:
         put(k="link", a=a, b=b, ms=backend.topology.delay_ms(a, b), s="open")
     with serving(show.Show(hello(backend), stream)) as address, looking(chromium, address, **options) as page:  # type: ignore[arg-type]
@@ -192,7 +245,8 @@ def test_a_region_can_be_lost_by_click_and_a_cut_link_offers_to_open_it(chromium
     with told(chromium, tmp_path) as (page, put):
         page.click('[data-choose="eu-west"]')
         page.hover('.inspector [data-do="lose"]')
-        assert "pghc fault lose eu-west" in page.inner_text('[data-part="same"]')
+        expect(part(page, "same")).to_contain_text("pghc fault lose eu-west")
+        expect(part(page, "same")).to_be_hidden()  # folded away
         put(k="up", v="eu-west-primary", s="lost", d="")
         expect(page.locator(".inspector")).to_contain_text("Rebuild the region")
         choose_link(page)
@@ -229,7 +283,67 @@ def test_nothing_hangs_over_the_edge_and_no_name_is_cut_at_any_width(chromium: B
                     assert box["x"] + box["width"] <= around["x"] + around["width"], width
                     assert around["y"] <= box["y"], width
                     assert box["y"] + box["height"] <= around["y"] + around["height"], width
-                assert page.locator(".map").bounding_box()["y"] < page.locator("aside").bounding_box()["y"] + 20, width  # type: ignore[index]
+
+
+def test_on_a_phone_the_actions_of_a_server_appear_beside_the_finger(chromium: Browser, tmp_path: Path) -> None:
+    with told(chromium, tmp_path, width=390, height=844, has_touch=True) as (page, _):
+        expect(page.get_by_role("button", name="Start naive")).to_be_in_viewport(ratio=1)
+        server = page.locator('[data-server="ap-south-zookeeper"]')
+        server.tap()
+        kill = page.locator('.inspector [data-do="kill"]')
+        expect(kill).to_be_in_viewport(ratio=1)
+        top = "(element) => element.getBoundingClientRect().top"
+        assert abs(kill.evaluate(top) - server.evaluate(top)) < 200
+        expect(part(page, "headline")).to_be_in_viewport(ratio=1)
+
+
+def test_on_a_small_laptop_the_first_screen_has_everything_and_nothing_is_behind_the_player(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    scrolls = "(all) => all.filter((one) => one.scrollHeight > one.clientHeight + 1).map((one) => one.tagName)"
+    with told(chromium, tmp_path, width=1280, height=720) as (page, _):
+        expect(part(page, "headline")).to_contain_text("agree on one order")
+        assert part(page, "primer").locator("b").all_text_contents() == ["The chain", "An entry", "ZooKeeper"]
+        assert all(page.locator(".writers span").all_text_contents())
+        assert page.locator("html, .stage, aside").evaluate_all(scrolls) == []
+    with serving(show.replay(RECORDED)) as address, looking(chromium, address, 1280, 720) as page:
+        assert page.locator("html, .stage").evaluate_all(scrolls) == []
+
+
+def test_a_repair_shows_its_steps_and_its_error_stays_until_the_next_order(chromium: Browser, tmp_path: Path) -> None:
+    with told(chromium, tmp_path) as (page, put):
+        order = {"i": 1, "n": "heal", "g": {}}
+        put(k="up", v="us-east-replica-1", s="stopped", d="")
+        put(k="doing", x="starting us-east-replica-1", **order)
+        expect(part(page, "why")).to_have_text("Latest step: starting us-east-replica-1.")
+        expect(page.locator('aside [data-do="heal"]')).to_have_text("Repairing …")
+        expect(page.locator('aside [data-do="heal"]')).to_be_disabled()
+        page.click('[data-choose="ap-south"]')
+        expect(part(page, "inspector")).to_contain_text("Wait until the repair has ended.")
+        put(k="did", x="lab.backend.up()", e="us-east-replica-1 did not start. Look at its log.", **order)
+        said = "Could not finish Repair all. us-east-replica-1 did not start. Look at its log."
+        expect(part(page, "error")).to_have_text(said)
+        put(k="doing", i=2, n="start", g={"node": "us-east-replica-1"}, x="")
+        expect(part(page, "error")).to_be_hidden()
+
+
+def test_rare_states_have_their_sentences(chromium: Browser, tmp_path: Path) -> None:
+    with told(chromium, tmp_path) as (page, put):
+        headline = part(page, "headline")
+        put(k="run", s="failed", w="causal", c=1, ok=0, x="the clients of us-east ended early: killed")
+        expect(headline).to_have_text("The run of causal has failed")
+        expect(part(page, "why")).to_have_text("The clients of us-east ended early: killed")
+        put(k="run", s="running", w="locked", c=1, ok=3)
+        for region in ("us-east", "eu-west", "ap-south"):
+            report = {"v": region, "ok": 1, "refused": 0, "unknown": 0, "waiting": [9000], "traces": []}
+            put(k="clients", t=1000 * time.time() - 9000, e="entry 4 was claimed but has not arrived", **report)
+        expect(headline).to_have_text("All servers answer, but no append succeeds")
+        expect(part(page, "why")).to_have_text("The latest error: entry 4 was claimed but has not arrived.")
+        put(k="up", v="us-east-replica-1", s="paused", d="")
+        expect(headline).to_have_text("us-east-replica-1 is paused")
+        put(k="up", v="eu-west-zookeeper", s="running", d="no quorum")
+        expect(headline).to_have_text("ZooKeeper has no leader")
+        expect(part(page, "why")).to_contain_text("Also, us-east-replica-1 is paused.")
 
 
 def test_the_page_asks_no_other_host_and_says_when_its_server_has_ended(chromium: Browser, tmp_path: Path) -> None:
@@ -243,10 +357,12 @@ def test_the_page_asks_no_other_host_and_says_when_its_server_has_ended(chromium
         page.wait_for_timeout(300)
         stream.put({"k": "up", "t": 1000 * time.time(), "v": "us-east-primary", "s": "running", "d": ""})
         expect(page.locator('[data-server="us-east-primary"]')).to_have_class(re.compile("running"))
-        page.fill("#pghc-clients", "5000")
-        page.locator("#pghc-clients").blur()
-        expect(page.locator("#pghc-clients")).to_have_value("20")
+        clients = page.locator('[data-field="clients"]')
+        clients.fill("5000")
+        clients.blur()
+        expect(clients).to_have_value("20")
     expect(page.locator('[data-do="now"]')).to_have_text("ended")
+    expect(part(page, "headline")).to_have_text("The program behind this page has ended")
     expect(page.locator('[data-do="run"]')).to_be_disabled()
     page.close()
     assert asked
@@ -274,7 +390,7 @@ def test_the_page_opens_a_file_that_it_saved_and_refuses_others(chromium: Browse
     broken.write_bytes(path.read_bytes()[:2000])
     empty.write_text('{"live":{"view":{"saved":1,"hello":{}},"events":[]}}')
     with told(chromium, tmp_path) as (page, _):
-        opening, log = page.get_by_label("Open a saved history"), page.locator('[data-part="log"]')
+        opening, log = page.get_by_label("Open a saved history"), part(page, "error")
         opening.set_input_files(broken)
         expect(log).to_contain_text("did not save that file")
         opening.set_input_files(path)
@@ -286,6 +402,9 @@ def test_the_page_opens_a_file_that_it_saved_and_refuses_others(chromium: Browse
         page.evaluate("document.activeElement.blur()")
         page.keyboard.press("Space")
         expect(page.get_by_role("button", name="play")).to_be_visible()
+        page.get_by_role("button", name="Back to live").click()
+        expect(page.locator('[data-do="save"]')).to_be_visible()
+        expect(page.locator('[data-do="now"]')).to_have_class("now on")
 
 
 def test_time_stands_still_and_goes_back_by_events(chromium: Browser) -> None:
@@ -302,7 +421,7 @@ def test_time_stands_still_and_goes_back_by_events(chromium: Browser) -> None:
         page.wait_for_timeout(200)
         assert float(when.inner_text().split()[0]) < float(stood.split()[0])
         page.keyboard.press("End")
-        expect(page.locator('[data-part="verdict"]')).to_contain_text("every link holds")
+        expect(part(page, "verdict")).to_contain_text("The checker found no anomaly")
 
 
 def test_a_history_without_the_page_s_events_is_played_and_unknown_things_are_not_made_up(
@@ -316,6 +435,8 @@ def test_a_history_without_the_page_s_events_is_played_and_unknown_things_are_no
         page.click('[data-do="time"]')
         slider = page.locator('[aria-label^="Time:"]')
         slider.fill("500")
+        page.get_by_text("Charts and table").click()
+        expect(part(page, "headline")).to_have_text("A history of clients in 3 regions")
         cell = page.locator('tr[data-row="us-east"] td')
         expect(cell.nth(1)).to_have_text("unknown")
         expect(cell.nth(2)).to_have_text(re.compile("^[1-9]"))
@@ -328,6 +449,9 @@ def test_a_history_without_the_page_s_events_is_played_and_unknown_things_are_no
         expect(cell.nth(1)).to_have_text(re.compile(r"\d+"))
         expect(page.locator(".curves")).to_contain_text("missing")
         assert page.locator(".entry[data-state=coming]").count() == 0
+        page.click('[data-do="follow"]')
+        page.click('[data-do="next"]')
+        expect(part(page, "step")).to_contain_text("This history records no step in between.")
 
 
 def test_text_in_a_history_never_becomes_a_part_of_the_page(chromium: Browser, tmp_path: Path) -> None:
@@ -351,6 +475,8 @@ def test_text_in_a_history_never_becomes_a_part_of_the_page(chromium: Browser, t
         assert page.locator("tbody th").all_text_contents() == regions
         assert page.locator(".wire").count() == 6
         assert page.locator(".entry .hash").last.text_content() == "<i>a "
+        page.locator(".entry").first.click()
+        expect(part(page, "step")).to_contain_text(regions[0])
         assert (page.locator("img").count(), page.locator("svg i").count(), page.title()) == (0, 0, "PGHC: a recording")
 
 
@@ -367,9 +493,9 @@ def test_a_resting_page_is_drawn_at_once_in_its_new_width_and_colours(chromium: 
         page.emulate_media(color_scheme="dark")
         for part, colour in (("circle.city", "fill"), ("text.lane", "color")):
             expect(page.locator(part).first).to_have_attribute(colour, "#5DB2EE")
-        page.evaluate("pghc.free = Infinity")
+        page.evaluate("pghc.restUntil = Infinity")
         page.set_viewport_size({"width": 900, "height": 900})
-        fits = "document.querySelector('.lanes svg').clientWidth === pghc.lanes.clientWidth"
+        fits = "document.querySelector('.lanes svg').clientWidth === document.querySelector('.lanes').clientWidth"
         until("the chains have the new width", lambda: page.evaluate(fits))
 
 
@@ -382,7 +508,7 @@ def test_after_a_slow_frame_the_page_leaves_time_for_clicks_and_rests_for_two_se
             requestAnimationFrame(() => {
                 const end = performance.now() + 1000;
                 while (performance.now() < end);
-                setTimeout(() => setTimeout(() => tell(pghc.free - performance.now())));
+                setTimeout(() => setTimeout(() => tell(pghc.restUntil - performance.now())));
             });
         })"""
         assert 0 < page.evaluate(rest) <= 2000
@@ -394,7 +520,8 @@ def test_a_cut_link_holds_entries_back_and_opening_it_lets_them_through(page: Pa
     choose_link(page)
     page.click('.inspector [data-do="partition"]')
     label = page.locator('[data-link="us-east ap-south"]')
-    expect(label).to_contain_text(re.compile("[→←] [1-9]"))  # entries that are on their way, and stay so
+    expect(part(page, "headline")).to_have_text("The link between us-east and ap-south is cut")
+    choose_link(page)
     page.click('.inspector [data-do="mend"]')
     expect(label).not_to_contain_text("cut")
     stop(page)

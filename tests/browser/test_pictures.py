@@ -41,7 +41,7 @@ def test_pictures_of_a_broken_and_of_a_valid_chain(chromium: Browser, address: A
         page.wait_for_timeout(3_000)
         expect(page.locator("[data-state=coming]").first).to_be_visible()
         page.screenshot(path=place / "live-cut.png")
-        page.click('.inspector [data-do="mend"]')
+        page.click('aside [data-do="heal"]')
         stop(page)
     for name in ("live-naive.png", "live-cut.png"):
         Image.open(place / name).quantize(192).save(place / name, optimize=True)

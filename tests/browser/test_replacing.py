@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
-from browsing import done, looking, run, serving, stop
+from browsing import done, looking, part, run, serving, stop
 from clusters import embedded
 from playwright.sync_api import Browser, expect
 
@@ -30,19 +30,20 @@ def test_a_primary_is_lost_followed_and_rebuilt_by_buttons_while_clients_write(
         run(page, "causal")
         page.click('[data-server="eu-west-primary"]')
         page.hover('.inspector [data-do="lose"]')
-        assert "pghc fault lose eu-west-primary" in page.inner_text('[data-part="same"]')
+        expect(part(page, "same")).to_contain_text("pghc fault lose eu-west-primary")
         page.click('.inspector [data-do="lose"]')
         expect(page.locator('[data-server="eu-west-primary"]')).to_have_class(re.compile("lost"))
-        done(page, 'lab.faults.lose("eu-west-primary")')
+        done(page, "Destroyed the data of eu-west-primary")
+        expect(part(page, "headline")).to_have_text("The primary of eu-west has lost its data")
         page.click('[data-server="eu-west-replica-1"]')
         page.click('.inspector [data-do="promote"]')
-        assert "pghc promote eu-west --to eu-west-replica-1" in page.inner_text('[data-part="same"]')
+        expect(part(page, "same")).to_contain_text("pghc promote eu-west --to eu-west-replica-1")
         expect(page.locator('[data-server="eu-west-replica-1"]')).to_have_class(re.compile("primary running"))
-        done(page, 'lab.backend.promote("eu-west", "eu-west-replica-1")')
+        done(page, "Promoted eu-west-replica-1")
         page.click('[data-server="eu-west-primary"]')
         page.click('.inspector [data-do="rebuild"]')
         expect(page.locator('[data-server="eu-west-primary"]')).to_have_class(re.compile("replica running"))
-        done(page, 'lab.backend.rebuild("eu-west-primary")')
+        done(page, "Rebuilt eu-west-primary")
         stop(page)
         expect(page.locator('[data-part="verdict"]')).to_contain_text("every link holds")
-        assert not page.locator('[data-part="log"] .error').count()
+        expect(part(page, "error")).to_be_hidden()

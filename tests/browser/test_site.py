@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, expect
+from waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
@@ -64,7 +65,9 @@ def test_no_page_scrolls_sideways_every_picture_is_there_and_no_other_host_is_as
     page.on("pageerror", lambda error: complaints.append(str(error)))
     page.on("console", lambda message: complaints.append(message.text) if message.type == "error" else None)
     names = sorted(str(path.relative_to(site)) for path in site.rglob("*.html"))
-    names = [name for name in names if not name.startswith("recordings/") or "-lost" in name]  # all have one layout
+    names = [
+        name for name in names if not name.startswith("recordings/") or "causal-lost" in name
+    ]  # all have one layout
     assert len(names) > len(LESSONS)
     pictures = 0
     for name in names:
@@ -92,6 +95,19 @@ def test_the_first_page_starts_by_itself_and_plays_what_the_visitor_chooses(chro
     frame.locator('[aria-label^="Time:"]').fill("1000")
     expect(frame.locator(".verdict")).to_contain_text("every link holds")
     context.close()
+
+
+def test_the_first_page_shows_its_whole_picture_and_says_how_to_install(chromium: Browser, base: str) -> None:
+    with chromium.new_context(viewport={"width": 1440, "height": 900}) as context:
+        page = context.new_page()
+        page.goto(base)
+        frame = page.frame_locator("#recording")
+        expect(frame.locator(".verdict")).to_contain_text("Invalid")
+        expect(page.locator("#recording")).to_be_in_viewport(ratio=1)
+        expect(frame.locator(".frame")).to_be_in_viewport(ratio=1)
+        expect(page.locator("#run-it-yourself")).to_contain_text("make watch")
+        page.set_viewport_size({"width": 390, "height": 844})
+        until("the frame has grown", lambda: frame.locator("html").evaluate("(all) => all.scrollHeight <= innerHeight"))
 
 
 def test_a_recording_plays_from_a_file_too(chromium: Browser, site: Path) -> None:

@@ -119,6 +119,7 @@ def test_in_jupyterlab_the_widget_is_alive_and_its_buttons_work(chromium: Browse
     page.locator('[data-link="us-east ap-south"]').click()
     page.locator('.inspector [data-do="partition"]').click()
     expect(page.locator('[data-link="us-east ap-south"]')).to_contain_text("cut")
+    page.locator('[data-link="us-east ap-south"]').click()
     page.locator('.inspector [data-do="mend"]').click()
     expect(page.locator('[data-link="us-east ap-south"]')).not_to_contain_text("cut")
     context.close()

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
@@ -13,8 +15,9 @@ from unittest.mock import Mock
 import pytest
 from waiting import until
 
-from pghc.errors import BadInput
+from pghc.errors import BadInput, ClusterError
 from pghc.live.control import Control
+from pghc.live.events import field
 from pghc.live.evidence import Evidence
 from pghc.live.observer import Observer
 from pghc.live.stream import Stream
@@ -86,6 +89,17 @@ def test_what_is_asked_last_of_a_link_is_what_holds() -> None:
     until("both are done", lambda: len(backend.changes) == 4)
     assert backend.changes == ["cut", "cut", "open", "open"]
     asked.close()
+
+
+def test_a_failed_connection_is_reported_without_the_text_of_the_database_driver() -> None:
+    failure = ClusterError('us-east-primary: connection failed: connection to server at "127.0.0.1", port 1 failed')
+    stream = Stream()
+    backend = SimpleNamespace(topology=load(), up=Mock(side_effect=failure))
+    with closing(Control(backend, stream, Mock())) as asked:
+        asked.do({"do": "heal"})
+        until("the order has ended", lambda: stream.last == 2)
+    _, did = json.loads(b"[" + stream.since(0)[1] + b"]")
+    assert field(did, "error").startswith("us-east-primary does not answer. Look at its state")
 
 
 def test_a_run_that_was_ordered_and_had_not_begun_does_not_begin_when_nobody_looks_any_more() -> None:

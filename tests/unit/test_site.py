@@ -124,7 +124,7 @@ def test_the_first_page_offers_what_was_recorded_and_nothing_else() -> None:
 
 @pytest.mark.parametrize("path", KEPT, ids=lambda path: path.name)
 def test_in_a_recording_the_misfortune_happens_while_clients_write_and_the_verdict_is_the_writers(path: Path) -> None:
-    assert check(read(path)).valid is path.name.startswith("causal")
+    assert check(read(path)).valid is path.name.startswith(("locked", "causal", "broadcast"))
     events = json.loads(b"[" + load_saved(path)[1].since(0)[1] + b"]")
     begun = max(at for at, event in enumerate(events) if event["k"] == "chain")
     sent = [event["a"] for event in events[begun:] if event["k"] == "row" and event["a"]]

@@ -1,0 +1,128 @@
+// The panel: choose a writer, start and stop its clients, repair, and see what was done.
+
+import { button, clamp, fill, h, html, setAttribute, setText } from "./dom.js";
+import { isActive, isDamaged, ordersAt, REPAIRS, writerAt } from "./facts.js";
+import { logLine } from "./sentences.js";
+import { WRITERS } from "./writers.js";
+
+const LOG_LINES = 3;
+let panels = 0; // a notebook may show several, and each needs its own group of radio buttons
+
+export class Controls {
+  constructor(view, terms) {
+    const { writers, limits } = view.seen.hello;
+    this.view = view;
+    panels += 1;
+    this.radios = writers.map((value, index) =>
+      h("input", { type: "radio", name: `pghc-writer-${panels}`, value, checked: !index }),
+    );
+    const choices = this.radios.map((radio) =>
+      h("label", {}, radio, h("b", {}, radio.value), h("span", {}, WRITERS.get(radio.value)?.brief)),
+    );
+    this.clients = h("input", { "data-field": "clients", type: "number", min: 1, max: limits.clients, value: 2 });
+    const option = (value, text) => h("option", { value, selected: value === 60 }, text);
+    const lengths = [option(10, "10 s"), option(60, "1 min"), option(limits.seconds, `${limits.seconds / 60} min`)];
+    this.seconds = h("select", { "data-field": "seconds", "aria-label": "Length of the run" }, ...lengths);
+    this.start = this.orderButton("Start", () => this.#run(), "main");
+    this.stop = this.orderButton("Stop", () => ({ do: "stop" }));
+    this.heal = this.orderButton("Repair all", () => ({ do: "heal" }));
+    this.heal.title = "Start stopped servers, resume paused ones and open all links. A wrong chain stays wrong.";
+    this.log = h("ol", { class: "log", "data-part": "log" });
+    this.same = h("div", { class: "same", "data-part": "same" });
+    const form = h(
+      "div",
+      { class: "run", onchange: () => this.#changed() },
+      h("fieldset", { class: "writers" }, h("legend", {}, "Writer"), ...choices),
+      h("div", { class: "fields" }, h("label", {}, this.clients, " clients per region, for"), this.seconds),
+      h("div", { class: "buttons" }, this.start, this.stop, this.heal),
+    );
+    const hint = h("p", { class: "hint" }, "To break something, click a server, a link or a region's name on the map.");
+    const commands = h("details", {}, h("summary", {}, "The same in a terminal or notebook"), this.same);
+    this.element = h(
+      "aside",
+      { "aria-label": "Controls" },
+      terms,
+      form,
+      h("div", { class: "notes" }, hint, this.log, commands),
+    );
+    this.showCommands(this.#run());
+  }
+
+  /** A button that gives an order. On hover or focus, the panel shows the commands that do the same. */
+  orderButton(text, order, look = "") {
+    const show = () => this.showCommands(order());
+    const press = ({ currentTarget }) => currentTarget.ariaDisabled !== "true" && this.view.order(order());
+    return button(text, press, { class: look, "data-do": order().do, onfocus: show, onmouseenter: show });
+  }
+
+  #run() {
+    const clients = clamp(Math.round(this.clients.value) || 1, 1, this.view.seen.hello.limits.clients);
+    return {
+      do: "run",
+      writer: this.radios.find(({ checked }) => checked)?.value,
+      clients,
+      seconds: Number(this.seconds.value),
+    };
+  }
+
+  #changed() {
+    this.clients.value = this.#run().clients;
+    this.showCommands(this.#run());
+  }
+
+  #select(writer) {
+    for (const radio of this.radios) if (radio.value === writer) radio.checked = true;
+  }
+
+  /** Give an order. A run gets the panel's settings, and waits until the present run has stopped. */
+  give(order) {
+    const { seen, send } = this.view;
+    if (order.do === "run") this.#select(order.writer);
+    const complete = order.do === "run" ? this.#run() : order;
+    const waits = order.do === "run" && isActive(seen.at("run", Infinity));
+    if (order.do === "run" || order.do === "stop") this.queued = waits ? complete : null;
+    this.showCommands(complete);
+    send(waits ? { do: "stop" } : complete);
+  }
+
+  showCommands(order) {
+    const row = (template, index) => {
+      const line = template.replace(/\{(\w+)\}/g, (found, name) => order[name] ?? found);
+      if (/^(Ctrl-C|interrupt|leave)/.test(line))
+        return h("p", {}, `${index ? "In a notebook" : "In a terminal"}: ${line}.`);
+      const copy = button("copy", () => navigator.clipboard?.writeText(line), {
+        class: "quiet",
+        "aria-label": `Copy: ${line}`,
+      });
+      return h("div", {}, h("code", {}, line), copy);
+    };
+    this.same.replaceChildren(...(this.view.seen.hello.sayings[order.do] ?? []).map(row));
+  }
+
+  /** The controls show the present, whatever time the player shows. */
+  draw() {
+    const { seen, ended } = this.view;
+    const { writer, writing, run } = writerAt(seen, Infinity);
+    const active = isActive(run);
+    if (this.queued && !active) this.give(this.queued);
+    const running = active || writing ? writer : null;
+    if (running && running !== this.running && !this.queued) {
+      this.#select(running); // it may have been started in another tab
+      this.clients.value = run?.clients ?? this.clients.value;
+      this.showCommands(this.#run());
+    }
+    this.running = running;
+    const orders = ordersAt(seen, Infinity);
+    const repairing = orders.some(({ name }) => REPAIRS.includes(name));
+    // A button that is only marked as disabled keeps the focus
+    const allow = (element, allowed) => setAttribute(element, "aria-disabled", String(!allowed || ended));
+    allow(this.start, !this.queued && !(active && this.#run().writer === writer));
+    allow(this.stop, active);
+    allow(this.heal, !repairing && isDamaged(seen, Infinity));
+    setText(this.start, this.queued ? "Starting …" : "Start");
+    setText(this.heal, repairing ? "Repairing …" : "Repair all");
+    const done = seen.until("did", Infinity).filter(({ error, name }) => !error && name !== "run" && name !== "stop");
+    const lines = [...done, ...orders].slice(-LOG_LINES).reverse();
+    fill(this.log, html`${lines.map((event) => html`<li class="${event.kind}">${logLine(event)}</li>`)}`);
+  }
+}

@@ -1,0 +1,91 @@
+// The diagram of one append: a line for the client, for ZooKeeper and for each region. Time runs to the right.
+
+import { colourOf } from "./colours.js";
+import { clamp, html } from "./dom.js";
+import { CLIENT, offset, ZOOKEEPER } from "./journey.js";
+
+/** The room for the names of the lines, and about that of one letter and one line of a label. */
+const LANE_NAMES_PX = 92;
+const LETTER_PX = 7.2;
+const LABEL_PX = 13;
+
+class Sheet {
+  constructor(seen, journey, width, height) {
+    this.journey = journey;
+    this.lanes = [CLIENT, ZOOKEEPER, journey.region, ...seen.regions.filter((region) => region !== journey.region)];
+    this.right = width - 8;
+    this.labels = []; // the boxes that are taken
+    const times = [journey.zero, ...journey.steps.flatMap(({ marks }) => marks.flatMap(({ time }) => time ?? []))];
+    const first = Math.min(...times);
+    const span = Math.max(Math.max(...times) - first, 1);
+    const room = (this.right - LANE_NAMES_PX - 24) * (width > 600 ? 0.8 : 1);
+    this.x = (time) => LANE_NAMES_PX + 12 + ((time - first) / span) * room;
+    this.y = (lane) => 24 + (this.lanes.indexOf(lane) * (height - 48)) / (this.lanes.length - 1);
+  }
+
+  arrow({ from, lane, time }) {
+    const toX = this.x(time);
+    const toY = this.y(lane);
+    const wide = toX - this.x(from.time);
+    const tall = toY - this.y(from.lane);
+    const shown = wide > 0 ? Math.min((toX - LANE_NAMES_PX) / wide, 1) : 1; // it may have left before the diagram begins
+    const degrees = (Math.atan2(tall, wide) * 180) / Math.PI;
+    return html`<path class="arrow" d="M${toX - wide * shown},${toY - tall * shown} L${toX},${toY}"/>
+      <path d="M-5,0 l-9,-4 v8 z" transform="translate(${toX},${toY}) rotate(${degrees})"/>`;
+  }
+
+  shape(mark) {
+    if (mark.note) return "";
+    const x = this.x(mark.time);
+    const y = this.y(mark.lane);
+    if (mark.since) {
+      const left = this.x(mark.since);
+      return html`<rect class="bar" x="${left}" y="${y - 5}" width="${x - left}" height="10" rx="3"/>`;
+    }
+    return html`${mark.from ? this.arrow(mark) : ""}<circle cx="${x}" cy="${y}" r="5"/>`;
+  }
+
+  /** The label at the first free place around its mark. Without a free place it is left out. */
+  label({ note, label, since, time, lane }) {
+    const text = note ?? (since || !label ? label : `${label}, ${offset(this.journey, time)}`);
+    if (!text) return "";
+    const width = LETTER_PX * text.length;
+    const y = this.y(lane);
+    let lefts = [this.x(time) + 6, this.x(time) - width - 4];
+    if (since) lefts = [this.x((since + time) / 2) - width / 2, this.x(since) - width];
+    if (note) lefts = [this.right];
+    const places = (note ? [y + 4, y + 18] : [y - 9, y + 18]).flatMap((baseline) =>
+      lefts.map((left) => ({ left: clamp(left, LANE_NAMES_PX, this.right - width), baseline, width })),
+    );
+    const meet = (one, other) =>
+      Math.abs(one.baseline - other.baseline) < LABEL_PX &&
+      one.left < other.left + other.width &&
+      other.left < one.left + one.width;
+    const place = places.find((each) => !this.labels.some((taken) => meet(each, taken)));
+    if (!place) return "";
+    this.labels.push(place);
+    return html`<text x="${place.left}" y="${place.baseline}">${text}</text>`;
+  }
+}
+
+/** The steps up to the current one. */
+export function diagramOf(seen, journey, current, width, height) {
+  const sheet = new Sheet(seen, journey, width, height);
+  const marks = journey.steps
+    .slice(0, current + 1)
+    .flatMap((step, index) => step.marks.map((mark) => ({ ...mark, past: index < current })));
+  const group = (mark, content) => {
+    const classes = `mark ${mark.past ? "past" : ""} ${mark.wrong ? "wrong" : ""}`;
+    return html`<g class="${classes}" color="${colourOf(seen, mark.region ?? journey.region)}">${content}</g>`;
+  };
+  const lines = sheet.lanes.map((lane) => {
+    const y = sheet.y(lane);
+    const [name, classes] = typeof lane === "symbol" ? [lane.description, "name"] : [lane, "name region"];
+    return html`<text class="${classes}" x="4" y="${y + 4}" color="${colourOf(seen, lane)}">${name}</text>
+      <path class="line" d="M${LANE_NAMES_PX},${y} H${sheet.right}"/>`;
+  });
+  const shapes = marks.map((mark) => group(mark, sheet.shape(mark)));
+  const labels = marks.toReversed().map((mark) => group(mark, sheet.label(mark))); // the newest get the best places
+  const axis = html`<text class="axis" x="${sheet.right}" y="14">time →</text>`;
+  return html`<svg width="${width}" height="${height}">${lines}${axis}${shapes}${labels}</svg>`;
+}

@@ -1,0 +1,138 @@
+// What is the case at one time, concluded from the events. sentences.js puts it into words.
+
+import { decode } from "./seen.js";
+
+const ACTIVE = ["starting", "running", "judging"];
+export const REPAIRS = ["heal", "start", "resume", "promote", "rebuild"];
+/** An append without an answer for this long counts as waiting. Results of this period count as recent. */
+const RECENT_MS = 1000;
+/** A run is stalled after this long without an acknowledged append. */
+const STALLED_MS = 5000;
+/** The status of all servers may take this long on a busy machine. */
+const STATUS_MS = 5000;
+
+export const isActive = (run) => ACTIVE.includes(run?.state);
+
+/** When the page last ordered a run. */
+const started = (seen, time) =>
+  seen.until("run", time).findLast(({ state }) => state === "starting")?.time ?? -Infinity;
+
+/** The writer of the chain, whether its clients write, and its run if the page has started it. */
+export function writerAt(seen, time) {
+  const run = seen.at("run", time);
+  if (isActive(run)) return { writer: run.writer, writing: run.state === "running", run };
+  const chain = seen.chain(time);
+  const users = seen.until("user", time, run?.state === "done" ? run.time : -Infinity);
+  const other = users.findLast(({ writer }) => writer);
+  const writing = Boolean(users.at(-1)?.writer);
+  const ownFailed = run?.state === "failed" && other?.time > started(seen, time);
+  if (other && !ownFailed && (writing || users.at(-1).time >= chain.time))
+    return { writer: other.writer, writing, run: null };
+  if (run?.time >= chain.time) return { writer: run.state === "done" ? run.writer : null, writing: false, run };
+  return { writer: null, writing: false, run: null };
+}
+
+function verdictAt(seen, time, run) {
+  const chain = seen.chain(time);
+  const live = seen.at("verdict", time);
+  if (run?.state === "starting") return { valid: null, starting: true };
+  let found = live?.time >= chain.time ? live : { valid: null };
+  if (seen.hello.verdict && time >= seen.last) found = { ...decode(seen.hello.verdict, "verdict"), checked: true };
+  else if (run?.state === "done" && !(found.valid === false && found.time > run.time))
+    found = { ...run, checked: true };
+  const { valid, number, text, checked } = found;
+  const greatest = Math.max(...seen.regions.map((region) => seen.regionMark(region, time).greatest));
+  const rivals = valid === false && number ? chain.numbered(number) : [];
+  const forked = valid === false && (rivals.length > 1 || chain.rivals.some((event) => event.number === number));
+  const unlinked = valid === false && !forked && chain.bad.some((event) => event.number === number);
+  return { valid, number, text, checked, greatest, forked, unlinked };
+}
+
+function serversAt(seen, time) {
+  const all = seen.servers.map(({ name, region }) => {
+    const state = seen.state(name, time);
+    return { name, region, state, role: seen.role(name, time), down: Boolean(state) && state !== "running" };
+  });
+  const withRole = (wanted) => all.filter(({ role }) => role === wanted);
+  const databases = (name) => all.filter(({ region, role }) => region === name && role !== "zookeeper");
+  const isLost = (region) => {
+    // The order ends before the status of each server says why it is down
+    const order = seen.until("did", time).findLast(({ given }) => given?.name === region);
+    const destroyed = order?.name === "lose" && !order.error && order.time > time - STATUS_MS;
+    return databases(region).every(({ state, down }) => state === "lost" || (destroyed && down));
+  };
+  const lost = seen.regions.filter(isLost);
+  const voters = withRole("zookeeper");
+  const down = voters.filter((server) => server.down);
+  const leader = seen.leader(time);
+  return {
+    lost,
+    primaries: withRole("primary").filter((server) => server.down),
+    replicas: withRole("replica").filter((server) => server.down),
+    rebuilding: all.filter(({ state }) => state === "rebuilding"),
+    zookeeper: {
+      voters,
+      down,
+      leader,
+      outvoted: voters.length > 0 && 2 * down.length >= voters.length,
+      leaderless: voters.length > 0 && !leader && voters.every(({ state }) => state),
+      apart: voters.filter(({ name, down }) => !down && seen.at(`up ${name}`, time)?.detail === "no quorum"),
+    },
+  };
+}
+
+function linksAt(seen, time) {
+  const both = seen.pairs.map(([one, other]) => [seen.link(one, other, time), seen.link(other, one, time)]);
+  const where = (test) => both.map((ways) => ways.filter(test)).filter((ways) => ways.length);
+  return { cuts: where((way) => !way.open), slow: where((way) => way.open && way.slow) };
+}
+
+/** The orders that have begun and not ended, each with its latest step. */
+export function ordersAt(seen, time) {
+  const open = new Map(seen.until("doing", time, seen.first - 1).map((event) => [event.id, event]));
+  for (const { id } of seen.until("did", time)) open.delete(id);
+  return [...open.values()].filter(({ name }) => name !== "run");
+}
+
+/** The latest report of each region's clients, with what has changed recently. Empty if none reports. */
+function clientsAt(seen, time, run) {
+  if (!run || run.state === "starting" || run.state === "failed") return [];
+  const report = (region, when) => {
+    const found = seen.at(`clients ${region}`, when);
+    return found?.time >= seen.chain(time).time ? found : null;
+  };
+  return seen.regions.flatMap((region) => {
+    const now = report(region, time);
+    if (!now) return [];
+    const gain = (name) => now[name] - (report(region, time - RECENT_MS)?.[name] ?? 0);
+    const longest = Math.max(0, ...now.waiting);
+    let status = gain("acknowledged") ? "succeeded" : "";
+    if (longest >= RECENT_MS && !status) status = "waited";
+    if (gain("unknown")) status = "unknown";
+    if (gain("refused")) status = "refused";
+    const stalled = report(region, time - STALLED_MS)?.acknowledged === now.acknowledged;
+    const waiting = now.waiting.filter((age) => age >= RECENT_MS);
+    return [{ ...now, waiting, longest, status, stalled }];
+  });
+}
+
+export function factsAt(seen, time) {
+  const who = writerAt(seen, time);
+  const orders = ordersAt(seen, time);
+  return {
+    ...who,
+    ...serversAt(seen, time),
+    ...linksAt(seen, time),
+    verdict: verdictAt(seen, time, who.run),
+    repairs: orders.filter(({ name }) => REPAIRS.includes(name)),
+    loss: orders.find(({ name }) => name === "lose"),
+    clients: clientsAt(seen, time, who.run),
+  };
+}
+
+/** Would "Repair all" change anything? */
+export function isDamaged(seen, time) {
+  const ways = seen.pairs.flatMap(([one, other]) => [seen.link(one, other, time), seen.link(other, one, time)]);
+  const changed = ({ open, delay, usual }) => !open || (delay !== null && delay !== usual);
+  return ways.some(changed) || seen.servers.some(({ name }) => (seen.state(name, time) ?? "running") !== "running");
+}

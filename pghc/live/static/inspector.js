@@ -1,0 +1,193 @@
+// The actions for a chosen server, link or region. They appear beside it, so also under a finger.
+
+import { button, clamp, h } from "./dom.js";
+import { ordersAt, REPAIRS } from "./facts.js";
+
+const ROLES = {
+  primary: (region) => `Takes all writes of ${region}.`,
+  replica: () => "Copies the primary of its region. Clients can read from it, but not write.",
+  zookeeper: () => "Has one vote. More than half of the ZooKeeper servers must agree on each number.",
+};
+const CONDITIONS = {
+  stopped: "Stopped. Its data is still on its disk.",
+  paused: "Paused: its connections stay open, but it does not answer.",
+  lost: "Its data is gone or out of date. A rebuild copies it from another server.",
+  rebuilding: "It is copying the data of another server.",
+  unreachable: "It does not answer.",
+};
+const LONGEST_DELAY_MS = 600;
+
+export class Inspector {
+  constructor(view) {
+    this.view = view;
+    this.seen = view.seen;
+    this.chosen = null;
+    this.element = h("div", {
+      class: "inspector",
+      role: "dialog",
+      "data-part": "inspector",
+      tabindex: -1,
+      hidden: true,
+    });
+  }
+
+  /** `what`: { server }, { region } or { link }. `anchor`: the button that was pressed. */
+  choose(what, anchor) {
+    const again = anchor === this.anchor;
+    this.close();
+    if (again || this.view.ended) return;
+    this.chosen = what;
+    this.anchor = anchor;
+    anchor.setAttribute("aria-expanded", "true");
+    this.element.hidden = false;
+    this.draw();
+    this.element.focus({ preventScroll: true });
+    this.element.scrollIntoView({ block: "nearest" });
+  }
+
+  close() {
+    if (!this.chosen) return;
+    if (this.element.contains(document.activeElement)) this.anchor.focus({ preventScroll: true });
+    this.anchor.removeAttribute("aria-expanded");
+    this.element.hidden = true;
+    this.chosen = null;
+    this.anchor = null;
+    this.shown = null;
+  }
+
+  draw() {
+    if (!this.chosen) return;
+    const { seen, element } = this;
+    const { server, region, link } = this.chosen;
+    const repairing = ordersAt(seen, Infinity).some(({ name }) => REPAIRS.includes(name));
+    const ways = link && [seen.link(link[0], link[1], Infinity), seen.link(link[1], link[0], Infinity)];
+    const servers = seen.servers.map(({ name }) => [this.#state(name), seen.role(name, Infinity)]);
+    const shown = JSON.stringify(link ? ways.map(({ open }) => open) : [servers, repairing]);
+    if (shown !== this.shown) {
+      this.shown = shown;
+      const {
+        title,
+        text,
+        parts = [],
+        buttons = [],
+      } = link ? this.#link(ways) : server ? this.#server(server) : this.#region(region);
+      const waits = repairing && !link;
+      const actions = waits
+        ? h("p", {}, "Wait until the repair has ended.")
+        : h("div", { class: "buttons" }, ...buttons);
+      const close = button("✕", () => this.close(), { class: "quiet close", "aria-label": "Close" });
+      if (element.contains(document.activeElement)) element.focus({ preventScroll: true });
+      element.setAttribute("aria-label", title);
+      element.replaceChildren(h("h2", {}, title), h("p", {}, text), ...parts, actions, close);
+    }
+    this.#place();
+  }
+
+  /** Below its button, within the width of the map. */
+  #place() {
+    const { element } = this;
+    const anchor = this.anchor.getBoundingClientRect();
+    const map = element.parentElement.getBoundingClientRect();
+    const left = anchor.left + anchor.width / 2 - map.left - element.offsetWidth / 2;
+    element.style.left = `${clamp(left, 0, map.width - element.offsetWidth)}px`;
+    element.style.top = `${anchor.bottom - map.top + 6}px`;
+  }
+
+  #state(server) {
+    return this.seen.state(server, Infinity) ?? "unreachable";
+  }
+
+  /** A button, if the backend has this ability. */
+  #offer(ability, text, order, look) {
+    return this.seen.hello.can.includes(ability) && this.view.controls.orderButton(text, () => order, look);
+  }
+
+  #server(node) {
+    const { seen } = this;
+    const { region } = seen.byName.get(node);
+    const role = seen.role(node, Infinity);
+    const state = this.#state(node);
+    const spare = seen
+      .serversOf(region)
+      .find((name) => seen.role(name, Infinity) === "replica" && this.#state(name) === "running");
+    const kill = this.#offer("kill", "Kill", { do: "kill", node }, "danger");
+    const lose = this.#offer("replace", "Destroy its disk", { do: "lose", name: node }, "danger");
+    const promote = (successor, text) => this.#offer("replace", text, { do: "promote", region, node: successor });
+    const buttons = {
+      running: [
+        kill,
+        this.#offer("pause", "Pause", { do: "pause", node }),
+        lose,
+        role === "replica" && promote(node, "Make it the primary"),
+      ],
+      stopped: [this.#offer("kill", "Start", { do: "start", node }), lose],
+      paused: [this.#offer("pause", "Resume", { do: "resume", node }), kill],
+      lost: [
+        role === "primary" && spare
+          ? promote(spare, `Make ${spare} the primary`)
+          : this.#offer("replace", "Rebuild", { do: "rebuild", name: node }),
+      ],
+    };
+    return { title: node, text: CONDITIONS[state] ?? ROLES[role](region), buttons: buttons[state] };
+  }
+
+  #region(name) {
+    if (!this.seen.hello.can.includes("replace")) return { title: name, text: "Choose one of its servers, or a link." };
+    const servers = this.seen.serversOf(name);
+    const lost = servers.filter((server) => this.#state(server) === "lost").length;
+    if (lost) {
+      const rebuild = this.#offer("replace", "Rebuild the region", { do: "rebuild", name });
+      return {
+        title: name,
+        text: `Servers that have lost their disks: ${lost} of ${servers.length}.`,
+        buttons: [rebuild],
+      };
+    }
+    const lose = this.#offer("replace", "Lose the region", { do: "lose", name }, "danger");
+    return {
+      title: name,
+      text: "If you lose a region, all its servers stop at once, and their disks are destroyed.",
+      buttons: [lose],
+    };
+  }
+
+  #link(ways) {
+    const [{ source, target }] = ways;
+    const title = `${source} ⇄ ${target}`;
+    if (!this.seen.hello.can.includes("link")) return { title, text: "Links cannot be changed on this cluster." };
+    const buttons = [
+      ways.some(({ open }) => open) && this.#offer("link", "Cut both", { do: "partition", source, target }, "danger"),
+      ways.some(({ open }) => !open) && this.#offer("link", "Open both", { do: "mend", source, target }),
+    ];
+    return {
+      title,
+      text: "The round trip is the sum of both delays.",
+      parts: ways.map((way) => this.#direction(way)),
+      buttons,
+    };
+  }
+
+  #direction({ source, target, delay, open }) {
+    const shown = h("output", {}, `${delay ?? 0} ms one way`);
+    const order = () => ({ do: "slow", source, target, delay_ms: Number(slider.value) });
+    const slider = h("input", {
+      type: "range",
+      min: 0,
+      max: Math.max(LONGEST_DELAY_MS, delay),
+      step: 5,
+      value: delay ?? 0,
+      "aria-label": `Delay from ${source} to ${target}, milliseconds`,
+      oninput: () => {
+        shown.value = `${slider.value} ms one way`;
+      },
+      onchange: () => this.view.order(order()),
+    });
+    const toggle = this.#offer(
+      "link",
+      open ? "Cut" : "Open",
+      { do: open ? "cut" : "open", source, target },
+      open ? "danger" : "",
+    );
+    return h("div", { class: "direction" }, h("span", {}, `${source} → ${target}: `, shown), slider, toggle);
+  }
+}

@@ -1,0 +1,186 @@
+// The map: a card with the servers and clients of each region, and the links between the regions.
+
+import { colourOf, palette } from "./colours.js";
+import { button, clamp, fill, h, html, setAttribute, setText } from "./dom.js";
+import { Flight } from "./flight.js";
+import { Geography } from "./geography.js";
+import { clientsWords } from "./sentences.js";
+import { counted, digits } from "./words.js";
+
+/** On a narrower map, or with more regions, the cards stand below it. */
+const WIDE_PX = 800;
+const MOST_CARDS = 3;
+const SIGNS = { stopped: "✕ ", lost: "✕ ", paused: "❙❙ ", unreachable: "? ", rebuilding: "⟳ " };
+
+export class WorldMap {
+  constructor(view) {
+    const { seen } = view;
+    this.view = view;
+    this.ground = document.createElementNS("http://www.w3.org/2000/svg", "svg");
+    const sky = h("canvas");
+    this.flight = new Flight(seen, sky);
+    this.globe = h("div", { class: "globe", "aria-hidden": "true" }, this.ground, sky);
+    this.chips = new Map(
+      seen.servers.map(({ name }) => [name, this.#choice("", { server: name }, { "data-server": name })]),
+    );
+    this.cards = seen.hello.topology.regions.map((region) => this.#card(region));
+    this.labels = seen.pairs.map((link) => this.#choice("", { link }, { class: "link", "data-link": link.join(" ") }));
+    const cards = h("div", { class: "cards" }, ...this.cards.map(({ element }) => element));
+    const about = { class: "map", "aria-label": "Regions, their servers and the links between them" };
+    this.element = h("section", about, this.globe, cards, ...this.labels);
+  }
+
+  #choice(text, what, attributes) {
+    return button(text, (event) => this.view.inspector?.choose(what, event.currentTarget), attributes);
+  }
+
+  #card({ name, city }) {
+    const count = h("small", { class: "count" });
+    const clients = h("p", { class: "clients" });
+    const choose = this.#choice(name, { region: name }, { class: "region", "data-choose": name });
+    const title = h("h3", {}, choose, h("small", { class: "city" }, city), count);
+    const servers = h(
+      "div",
+      { class: "servers" },
+      ...this.view.seen.serversOf(name).map((server) => this.chips.get(server)),
+    );
+    const element = h(
+      "div",
+      { class: "card", "data-region": name, role: "group", "aria-label": `${name}, ${city}` },
+      title,
+      servers,
+      clients,
+    );
+    return { name, element, count, clients };
+  }
+
+  #layout() {
+    const { seen } = this.view;
+    const width = this.element.clientWidth;
+    this.narrow = width < WIDE_PX || seen.regions.length > MOST_CARDS;
+    this.element.classList.toggle("narrow", this.narrow);
+    const height = this.globe.clientHeight;
+    const layout = `${width} ${height} ${palette()}`;
+    if (!width || layout === this.laidOut) return;
+    this.laidOut = layout;
+    const cardWidth = clamp(width / 3.7, 256, 330);
+    const cardRoom = 16 + this.cards[0].element.offsetHeight;
+    const margin = this.narrow
+      ? { side: 40, top: 34, bottom: 44 }
+      : { side: cardWidth / 2 + 10, top: cardRoom, bottom: cardRoom };
+    const geography = new Geography(seen.hello.topology.regions, width, height, margin);
+    this.geography = geography;
+    this.flight.resize(geography, width, height);
+    this.#drawGround(width);
+    for (const { name, element } of this.cards) {
+      const [x, y] = geography.places.get(name);
+      const top = name === geography.northmost ? y - cardRoom + 4 : y + 12;
+      element.style.setProperty("--own", colourOf(seen, name));
+      element.style.setProperty("--place", `${top}px auto auto ${x - cardWidth / 2}px`);
+      element.style.setProperty("--width", `${cardWidth}px`);
+    }
+    seen.pairs.forEach(([one, other], index) => {
+      const there = geography.along(one, other, 0.5);
+      const back = geography.along(other, one, 0.5);
+      const lower = [one, other].includes(geography.northmost) ? 0 : 10;
+      Object.assign(this.labels[index].style, {
+        left: `${(there[0] + back[0]) / 2}px`,
+        top: `${(there[1] + back[1]) / 2 + lower}px`,
+      });
+    });
+  }
+
+  #drawGround(width) {
+    const { seen } = this.view;
+    const { geography } = this;
+    const ways = seen.pairs.flatMap((pair) => [pair, pair.toReversed()]);
+    const wires = ways.map(([source, target]) => html`<path class="wire" d="${geography.curve(source, target)}"/>`);
+    const cities = [...geography.places].map(([name, [x, y]]) => {
+      const colour = colourOf(seen, name);
+      const below = name === geography.northmost ? -12 : 22;
+      const town = html`<text class="town" x="${clamp(x, 34, width - 34)}" y="${y + below}" fill="${colour}">${name}</text>`;
+      return html`<circle class="city" cx="${x}" cy="${y}" r="6" fill="${colour}"/>${this.narrow ? town : ""}`;
+    });
+    fill(this.ground, html`<path class="coast" d="${geography.coast(seen.hello.coasts)}"/>${wires}${cities}`);
+    this.wires = this.ground.querySelectorAll(".wire");
+  }
+
+  draw(facts, time) {
+    if (this.element.hidden) return;
+    this.#layout();
+    if (!this.geography) return;
+    for (const server of this.view.seen.servers) this.#drawServer(server, time);
+    for (const card of this.cards) this.#drawCard(card, facts, time);
+    for (const index of this.labels.keys()) this.#drawLink(index, time);
+  }
+
+  #drawServer({ name, region }, time) {
+    const { seen, replay } = this.view;
+    const role = seen.role(name, time);
+    const { state, detail } = seen.at(`up ${name}`, time) ?? { state: replay ? "running" : "unreachable", detail: "" };
+    const { complete } = seen.mark(name, time);
+    const running = state === "running";
+    const part = role === "zookeeper" && running ? detail : "";
+    // Entries that its primary has had for more than a second
+    const behind =
+      role === "replica" && running && complete !== null ? seen.regionMark(region, time - 1000).complete - complete : 0;
+    const sameChain = seen.chain(time) === seen.chain(time - 1000);
+    const short = name
+      .slice(region.length + 1)
+      .replace("zookeeper", "ZooKeeper")
+      .replace("-", " ");
+    let text = `${SIGNS[state] ?? ""}${role === "primary" ? "★ " : ""}${short}`;
+    if (state === "lost") text += " lost";
+    if (part === "leader") text = `◆ ${text}`;
+    if (part === "no quorum") text = `! ${text}`;
+    if (behind > 0 && sameChain) text += ` −${digits(behind)}`;
+    let has = complete ? `, has entries 1 to ${digits(complete)}` : "";
+    if (state === "lost") has = ", its data is gone";
+    const chip = this.chips.get(name);
+    const label = `${name}: ${state}, ${role === "zookeeper" ? part || "ZooKeeper" : role}${has}`;
+    setText(chip, text);
+    setAttribute(chip, "class", `server ${role} ${state} ${part === "no quorum" ? "apart" : ""}`);
+    setAttribute(chip, "title", label);
+    setAttribute(chip, "aria-label", label);
+  }
+
+  #drawCard({ name, count, clients }, facts, time) {
+    const { complete, greatest } = this.view.seen.regionMark(name, time);
+    let has = greatest > complete ? `gap after ${digits(complete)}` : counted(complete, "entry", "entries");
+    if (complete === null) has = "";
+    setText(count, facts.lost.includes(name) ? "lost" : has);
+    const report = facts.writing && facts.clients.find(({ region }) => region === name);
+    const idle = facts.writing || this.view.replay ? "" : "no run in progress";
+    setText(clients, report ? `clients: ${clientsWords(report)}` : idle);
+    setAttribute(clients, "class", `clients ${report?.status && report.status !== "succeeded" ? "troubled" : ""}`);
+    setAttribute(clients, "title", report?.error ? `The latest error: ${report.error}` : "");
+  }
+
+  #drawLink(index, time) {
+    const { seen } = this.view;
+    const [one, other] = seen.pairs[index];
+    const ways = [seen.link(one, other, time), seen.link(other, one, time)];
+    const stateOf = ({ open, slow }) => (open ? (slow ? "slow" : "open") : "cut");
+    for (const [at, way] of ways.entries()) setAttribute(this.wires[2 * index + at], "class", `wire ${stateOf(way)}`);
+    const cut = ways.filter(({ open }) => !open);
+    const slow = ways.some((way) => way.slow);
+    const trip = ways[0].delay === null ? seen.at(`trip ${one}>${other}`, time)?.took : ways[0].delay + ways[1].delay;
+    let text =
+      trip === undefined
+        ? ""
+        : `${slow ? "slow: " : ""}${digits(Math.round(trip))} ms${this.narrow ? "" : " round trip"}`;
+    if (cut.length) {
+      const x = (region) => this.geography.places.get(region)[0];
+      text = cut.length === 2 ? "✂ cut" : `✂ ${x(cut[0].source) < x(cut[0].target) ? "→" : "←"} cut`;
+    }
+    const label = this.labels[index];
+    const described = ways.map(
+      (way) => `to ${way.target} ${stateOf(way)}${way.delay === null ? "" : `, ${way.delay} ms one way`}`,
+    );
+    label.hidden = !text;
+    setText(label, text);
+    setAttribute(label, "class", `link ${cut.length ? "cut" : slow ? "slow" : ""}`);
+    setAttribute(label, "title", described.join("; "));
+    setAttribute(label, "aria-label", `Link ${one} and ${other}: ${described.join("; ")}`);
+  }
+}
