@@ -14,7 +14,7 @@ import time
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from typing import TypeVar
 
@@ -29,7 +29,18 @@ from pghc.cluster.mesh import SUBSCRIPTIONS
 from pghc.errors import BadInput, ClusterError
 from pghc.topology import View
 
-__all__ = ["change", "create", "detach_all", "drop", "opened", "order_path", "slot", "stop", "subscription"]
+__all__ = [
+    "change",
+    "create",
+    "detach_all",
+    "drop",
+    "opened",
+    "order_path",
+    "slot",
+    "stop",
+    "subscription",
+    "subscriptions",
+]
 
 T = TypeVar("T")
 
@@ -90,9 +101,15 @@ def change(views: Sequence[View], name: str, statements: str) -> None:
                 order = f"alter subscription {subscription(other)} refresh publication with (copy_data = false)"
                 connection.execute(order.encode())
 
-    for view in views:  # in turn, so that wrong SQL changes no primary
-        with opened(view, name) as connection, _as_user(connection, view):
-            connection.execute(statements.encode())
+    written = "select sum(n_tup_ins + n_tup_upd + n_tup_del) from pg_stat_xact_user_tables"
+    with ExitStack() as stack:
+        connections = [stack.enter_context(opened(view, name)) for view in views]
+        for view, connection in zip(views, connections, strict=True):
+            stack.enter_context(connection.transaction())  # none commits before all primaries have accepted the SQL
+            _run_as_user(connection, view, statements)
+            if value(connection, written):
+                what = "your SQL changes rows, which every primary would send to all others; nothing was changed"
+                raise BadInput(what, "Give alter only DDL, and change the rows in one region afterwards.")
     _in_parallel(refresh, views)
 
 
@@ -116,6 +133,11 @@ def detach_all(views: Sequence[View], region: str) -> None:
                 for view in views:
                     with suppress(ClusterError):
                         step(view, name)
+
+
+def subscriptions(connection: Connection) -> dict[str, bool]:
+    """The subscriptions of the connection's database, and whether each is enabled."""
+    return dict(connection.execute(f"select subname, subenabled from {SUBSCRIPTIONS} s".encode()).fetchall())
 
 
 def stop(connection: Connection, name: str) -> None:
@@ -153,26 +175,24 @@ def _check_room(view: View) -> None:
 def _publish(view: View, name: str, schema: str) -> None:
     """Slots come after the schema, so that rows which the schema inserts on every primary are not replicated."""
     with opened(view, name) as connection:
-        with _as_user(connection, view):
-            connection.execute(schema.encode())
-            if value(connection, "select to_regclass('public.chain') is null"):
-                core.install(connection)
+        _run_as_user(connection, view, schema)
+        if value(connection, "select to_regclass('public.chain') is null"):
+            core.install(connection)
+        connection.execute("reset role")
         connection.execute("create publication everything for all tables")
         for other in _others(view):
             connection.execute("select pg_create_logical_replication_slot(%s, 'pgoutput')", [slot(name, other)])
 
 
-@contextmanager
-def _as_user(connection: Connection, view: View) -> Iterator[None]:
-    """A transaction for the user's own SQL, with the role of the user's connections."""
+def _run_as_user(connection: Connection, view: View, statements: str) -> None:
+    """Switch to the role of the user's connections, and run the user's SQL."""
+    connection.execute(f"set role {settings.APPLICATION}".encode())
     try:
-        with connection.transaction():
-            connection.execute(f"set local role {settings.APPLICATION}".encode())
-            yield
+        connection.execute(statements.encode())
     except psycopg.Error as error:
         if connection.closed:
             raise
-        what = f"{view.primary()} refused your SQL, and applied none of it: {str(error).strip()}"
+        what = f"{view.primary()} refused your SQL, so no primary has applied it: {str(error).strip()}"
         raise BadInput(what, "Correct the SQL.", node=view.primary()) from error
 
 
@@ -190,7 +210,7 @@ def _subscribe(view: View, name: str) -> None:
 def _unsubscribe(view: View, name: str) -> None:
     if name in _names(view):
         with opened(view, name) as connection:
-            for (each,) in connection.execute(f"select subname from {SUBSCRIPTIONS} s".encode()).fetchall():
+            for each in subscriptions(connection):
                 stop(connection, each)
                 for order in ("alter subscription {} set (slot_name = none)", "drop subscription {}"):
                     connection.execute(sql.SQL(order).format(sql.Identifier(each)))

@@ -20,6 +20,9 @@ name. Each transaction adds one entry to the table ``chain``, and four rules kee
 4. **A number is never left empty.** If a transaction fails or its writer dies, its entry is inserted alone, at the
    primary that owns the number (``writer.py``).
 
+Every primary must subscribe to every other one, with ``origin = none``. Postgres replicates neither sequences nor DDL,
+so the rules do not cover them.
+
 Read ``chain.py`` first, then the files of the rules, then ``verifier.py``. You can skip ``connections.py`` and
 ``checks.py``. This folder needs only kazoo and psycopg (3.2.4 or later). Copy it into your project under any name.
 """

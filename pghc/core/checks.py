@@ -1,5 +1,9 @@
 """Defence against mistakes: each function raises an error that names the cause. The algorithm is in ``writer.py``."""
 
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 import psycopg
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
@@ -7,7 +11,10 @@ from psycopg.rows import tuple_row
 from .errors import MaybeCommitted, NotCommitted, SetupError
 from .sequencer import Sequencer
 
-__all__ = ["check_connection", "check_sequencer", "check_still_open", "check_table"]
+__all__ = ["check_connection", "check_sequencer", "check_table", "not_nested", "still_open"]
+
+#: The thread and the path of each transaction in progress.
+_open_blocks: set[tuple[int, str]] = set()
 
 #: Why a writer cannot use this database. Null if it can.
 OBSTACLE = """select case
@@ -42,12 +49,28 @@ def check_sequencer(sequencer: Sequencer, node_id: str, last: int, timeout: floa
         raise SetupError(f"{what}. Nothing was committed. Use the ZooKeeper and the path that numbered this chain.")
 
 
-def check_still_open(db: psycopg.Connection[object], node_id: str) -> None:
-    """Refuse to report success for a block that has hidden an error, or has ended the transaction itself."""
-    status = db.info.transaction_status
-    if status == TransactionStatus.IDLE:
-        what = f"{node_id}: the block ran COMMIT or ROLLBACK"
-        raise MaybeCommitted(f"{what}. A part of it may have committed out of order. Remove that statement.")
-    if status != TransactionStatus.INTRANS:
+@contextmanager
+def not_nested(path: str) -> Iterator[None]:
+    """Refuse a transaction inside another one of the same order. The inner one would wait for the outer one."""
+    mark = threading.get_ident(), path
+    if mark in _open_blocks:
+        raise SetupError("This thread is in an ordered transaction already. Use the connection of the outer block.")
+    _open_blocks.add(mark)
+    try:
+        yield
+    finally:
+        _open_blocks.discard(mark)
+
+
+@contextmanager
+def still_open(db: psycopg.Connection[object], node_id: str) -> Iterator[None]:
+    """Report no false outcome for a block that has ended the transaction itself, or has hidden an error."""
+    try:
+        yield
+    finally:
+        if db.info.transaction_status == TransactionStatus.IDLE:
+            what = f"{node_id}: the block ran COMMIT or ROLLBACK"
+            raise MaybeCommitted(f"{what}. A part of it may have committed out of order. Remove that statement.")
+    if db.info.transaction_status != TransactionStatus.INTRANS:
         what = f"{node_id}: the block continued after a failed statement or a closed connection"
         raise NotCommitted(f"{what}. Nothing was committed. Let the error end the block.")

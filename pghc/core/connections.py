@@ -19,6 +19,10 @@ __all__ = ["Connect", "Connection", "connected", "insert", "install", "last_entr
 Connection = psycopg.Connection[Any]
 Connect = Callable[[str], Connection]
 
+#: These end a long statement, a client that stops sending (since Postgres 17), and a client that stops reading.
+LIMITS = """select set_config(name, %s, false) from pg_settings
+            where name in ('statement_timeout', 'transaction_timeout', 'tcp_user_timeout')"""
+
 
 def install(connection: Connection) -> None:
     """Create the table ``chain`` and its trigger, unless they exist. Raises `SetupError` if they cannot be used."""
@@ -33,7 +37,7 @@ def install(connection: Connection) -> None:
 def connected(connect: Connect, node_id: str, deadline: float) -> Iterator[Connection]:
     """A new connection to a primary. At ``deadline`` (monotonic clock), its pending and later statements fail.
 
-    A timer shuts the socket, because a frozen or unreachable server cannot enforce a statement_timeout.
+    Either end may freeze, so both enforce the deadline. Here a timer shuts the socket. The server has its time-outs.
     """
     db = connect(node_id)
     check_connection(db, node_id)
@@ -43,6 +47,7 @@ def connected(connect: Connect, node_id: str, deadline: float) -> Iterator[Conne
     try:
         alarm.start()
         db.autocommit = True
+        query(db, LIMITS, str(round(1000 * (max(deadline - time.monotonic(), 0) + 1))))
         check_table(db, node_id)
         yield db
     finally:

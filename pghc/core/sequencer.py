@@ -63,7 +63,7 @@ class Sequencer:
         stat = self._ask(lambda: self.zookeeper.exists_async(self.path), timeout)
         if stat is None:
             raise SetupError(f"ZooKeeper has lost {self.path}. Nothing was committed. Restore it from a backup.")
-        return int(stat.cversion + stat.numChildren) // 2  # cversion counts creations and deletions
+        return int(stat.cversion + stat.numChildren) // 2  # (creations + deletions) + (creations - deletions)
 
     def forget(self, up_to: int, timeout: float = 10.0) -> None:
         """Delete the numbers up to ``up_to``, which must be an entry of the chain. The numbering continues.

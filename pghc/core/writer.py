@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 import psycopg
 
 from .chain import NODE_ID, Row, following
-from .checks import check_sequencer, check_still_open
+from .checks import check_sequencer, not_nested, still_open
 from .connections import Connect, Connection, connected, insert, last_entry, name_of, query
 from .errors import MaybeCommitted, NotCommitted, SetupError
 from .sequencer import Sequencer
@@ -49,11 +49,11 @@ class Writer:
         faults, and `SetupError` reports a wrong set-up.
         """
         deadline = time.monotonic() + self.timeout
-        with ExitStack() as stack:
+        with not_nested(self.sequencer.path), ExitStack() as stack:
             try:
                 db = stack.enter_context(connected(self.connect, self.node_id, deadline))
                 self._prepare(db, deadline)
-                self._fill_expired(db, deadline)
+                self._clear_backlog(db, deadline - self.timeout / 2)
                 number = self.sequencer.take(self.node_id, _left(deadline))
                 previous = self._wait(db, number, deadline)
             except (TimeoutError, psycopg.OperationalError) as error:
@@ -81,15 +81,14 @@ class Writer:
             with db.transaction():
                 if not insert(db, entry):
                     raise self._too_late(entry.zk_id)  # noqa: TRY301 (it must end the transaction)
-                with db.transaction():  # a savepoint, so that psycopg.Rollback keeps the entry
+                with db.transaction(), still_open(db, self.node_id):  # a savepoint: psycopg.Rollback keeps the entry
                     yield
-                    check_still_open(db, self.node_id)
                 committing = True
         except BaseException as error:
             with suppress(psycopg.Error):  # if this fails, a waiting writer fills the number
                 insert(db, entry)  # rule 4: the next transaction waits for this entry
-            if not (isinstance(error, psycopg.Error) and db.closed):
-                raise
+            if not (db.closed and isinstance(error, psycopg.Error | psycopg.Rollback)):
+                raise  # the server has rolled back, or the exception is the user's own
             what = f"{self.node_id}: the connection ended or timed out in transaction {entry.zk_id} ({error})"
             if committing:
                 raise MaybeCommitted(f"{what}. It may have committed. Retry only if it is idempotent.") from error
@@ -115,15 +114,16 @@ class Writer:
                 return f"its owner {owner.node_id} is not available: {error}"
         return f"see whether {owner.node_id} runs, and replicates the table chain to and from {self.node_id}"
 
-    def _fill_expired(self, db: Connection, deadline: float) -> None:
-        """Rule 4, before taking a number: fill the numbers whose writers have timed out.
+    def _clear_backlog(self, db: Connection, deadline: float) -> None:
+        """Take no number while an old one is empty: fill those first, without patience.
 
         Otherwise each retry during an outage would abandon one more number, faster than they are filled afterwards.
+        This step gets half of the time-out. So a writer that has timed out leaves a number of at least that age.
         """
         taken = self.sequencer.last(_left(deadline))
         while (last := last_entry(db)).zk_id < taken:
             owner = self.sequencer.owner(last.zk_id + 1, _left(deadline))
-            if owner and owner.age < self.timeout:
+            if owner and owner.age < self.timeout / 2:
                 break
             hint = self._fill(db, last, deadline)
             self._notified(db, deadline)
@@ -134,9 +134,7 @@ class Writer:
         check_sequencer(self.sequencer, self.node_id, last_entry(db).zk_id, _left(deadline))
         db.execute("listen chain")
         # The server must end the transaction of a paused or dead client, because its entry would block rule 4
-        setting = "select set_config(%s, %s, false)"
-        query(db, setting, "idle_in_transaction_session_timeout", f"{self.idle_timeout:f}s")
-        query(db, setting, "statement_timeout", f"{self.timeout + 1:f}s")
+        query(db, "select set_config('idle_in_transaction_session_timeout', %s, false)", f"{self.idle_timeout:f}s")
 
     def _notified(self, db: Connection, deadline: float) -> bool:
         """Whether a new entry is announced within ``patience``."""

@@ -24,12 +24,11 @@ from psycopg import sql
 
 from pghc.cluster import Backend, arrival, databases
 from pghc.cluster.arrival import Arrival
-from pghc.cluster.failover.servers import Connection, value
-from pghc.cluster.mesh import SUBSCRIPTIONS
+from pghc.cluster.failover.servers import Connection
 from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.store import complete
-from pghc.topology import View
+from pghc.topology import Pair, View
 from pghc.zookeeper import connect as connect_to_zookeeper
 
 __all__ = ["Arrival", "Database", "Difference"]
@@ -54,6 +53,7 @@ class Database:
         self._connections: dict[str, Connection] = {}
         self._sequencers: dict[str, Sequencer] = {}
         self._resources = ExitStack()
+        self._holds: Counter[Pair] = Counter()  # how many blocks hold each link
         self._closed = False
         self.regions = backend.topology.names
         self.name = databases.create(self._views(), schema)
@@ -137,6 +137,8 @@ class Database:
         `ClusterError` after ``timeout`` seconds, or if a primary does not answer.
         """
         with self._primaries() as primaries:
+            for region, connection in primaries.items():
+                self._release(connection, region)
             return arrival.wait(self.name, primaries, timeout)
 
     def conflicts(self) -> dict[str, int]:
@@ -163,15 +165,14 @@ class Database:
         ]
 
     def close(self) -> None:
-        """Drop the database everywhere. If a server does not answer, the next new database drops what is left."""
+        """Drop the database everywhere. If that fails, another call or the next database drops the rest."""
         if self._closed:
             return
-        views = self._views()
-        self._closed = True
         self._resources.close()
         for connection in self._connections.values():
             connection.close()
-        databases.drop(views, self.name)
+        databases.drop(self._views(), self.name)
+        self._closed = True
 
     def __enter__(self) -> Self:
         return self
@@ -184,20 +185,26 @@ class Database:
 
     @contextmanager
     def _held(self, source: str, target: str) -> Iterator[None]:
-        name = databases.subscription(source)
-        with databases.opened(self._view(target), self.name) as connection:
-            enabled = value(connection, f"select subenabled from {SUBSCRIPTIONS} s where subname = %s", name)
-        if enabled is None:
-            raise ClusterError(f"your database no longer replicates from {source} to {target}", "Create a new one.")
-        if not enabled:  # an outer block holds it
-            yield
-            return
+        self._holds[source, target] += 1
         try:
             with databases.opened(self._view(target), self.name) as connection:
-                databases.stop(connection, name)
+                if databases.subscription(source) not in databases.subscriptions(connection):
+                    what = f"your database no longer replicates from {source} to {target}"
+                    raise ClusterError(what, "Close it and create a new one.")
+                databases.stop(connection, databases.subscription(source))
             yield
         finally:
-            with databases.opened(self._view(target), self.name) as connection:
+            self._holds[source, target] -= 1
+            # If that primary is down, the next `settle` releases the link
+            with suppress(PghcError), databases.opened(self._view(target), self.name) as connection:
+                self._release(connection, target)
+
+    def _release(self, connection: Connection, target: str) -> None:
+        """Enable the subscriptions of ``target`` that no block holds."""
+        enabled = databases.subscriptions(connection)
+        for source in self.regions:
+            name = databases.subscription(source)
+            if enabled.get(name) is False and not self._holds[source, target]:
                 connection.execute(sql.SQL("alter subscription {} enable").format(sql.Identifier(name)))
 
     @contextmanager
@@ -216,12 +223,17 @@ class Database:
 
 def _rows(connection: Connection) -> list[tuple[tuple[str, str], dict[str, Any]]]:
     """All rows of one snapshot. The key of each is its table and its text, which every type has."""
+    tables = """select oid::regclass::text from pg_class join pg_stat_user_tables on relid = oid
+                where relkind = 'r' and relpersistence <> 't'"""
     rows = []
     with connection.transaction():
         connection.execute("set transaction isolation level repeatable read")
-        tables = "select format('%I.%I', schemaname, tablename)::regclass::text from pg_publication_tables"
         for (table,) in connection.execute(tables).fetchall():
             cursor = connection.execute(f"select row(t.*)::text, t.* from only {table} t".encode())
             columns = [column.name for column in cursor.description or ()][1:]
-            rows += [((table, text), dict(zip(columns, values, strict=True))) for text, *values in cursor]
+            try:
+                found = [(text, dict(zip(columns, values, strict=True))) for text, *values in cursor]
+            except psycopg.DataError:  # Python has no such value, as for the date 'infinity'
+                found = cursor.execute(f"select row(t.*)::text, to_jsonb(t.*) from only {table} t".encode()).fetchall()
+            rows += [((table, text), row) for text, row in found]
     return rows

@@ -1,7 +1,8 @@
 """pghc.core on real servers: its four rules, its errors, its refusals and its verifier."""
 
+import socket
+import sys
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from uuid import uuid4
@@ -22,7 +23,8 @@ SCHEMA = """
 create table note (says text primary key, seen bigint);
 create table pair (id int primary key, other int references pair deferrable initially deferred);
 create table slow_commit (id int primary key);
-create function linger() returns trigger language plpgsql as $$ begin perform pg_sleep(4); return null; end $$;
+create function linger() returns trigger language plpgsql
+    as $$ begin perform pg_advisory_xact_lock(1); return null; end $$;
 create constraint trigger linger after insert on slow_commit deferrable initially deferred
     for each row execute function linger();
 """
@@ -52,6 +54,12 @@ def note(writer, says, then=lambda connection: None):
     with writer.transaction() as connection:
         connection.execute("insert into note select %s, count(*) from note", [says])
         then(connection)
+
+
+def meanwhile(writer, says):
+    """Let another client insert a note while this one stands still."""
+    with ThreadPoolExecutor() as pool:
+        pool.submit(note, writer, says).result()
 
 
 def holders(db, says):
@@ -150,9 +158,16 @@ def test_a_block_that_hides_a_failure_is_not_acknowledged(db, mistake):
     assert holders(db, "hidden") == []
 
 
-def test_a_block_that_commits_by_itself_is_told_so(db):
+@pytest.mark.parametrize("statements", ["commit", "commit; select 1 / 0"])
+def test_a_block_that_commits_by_itself_is_told_so(db, statements):
     with pytest.raises(MaybeCommitted, match="ran COMMIT"):
-        note(db.writer(US), "committed by hand", lambda connection: connection.execute("commit"))
+        note(db.writer(US), statements, lambda connection: connection.execute(statements))
+
+
+def test_a_nested_transaction_is_refused(db):
+    with pytest.raises(SetupError, match="outer block"):
+        note(db.writer(US), "outer", lambda _: note(db.writer(EU), "inner"))
+    assert holders(db, "outer") == holders(db, "inner") == []
 
 
 # Dead, paused and late writers
@@ -170,7 +185,7 @@ def test_a_writer_whose_number_was_filled_does_not_run_its_block(db):
     class Late(Sequencer):
         def take(self, node_id, timeout=10.0):
             number = super().take(node_id, timeout)
-            note(db.writer(US), "overtaker")
+            meanwhile(db.writer(US), "overtaker")
             return number
 
     late = replace(writer, sequencer=Late(writer.sequencer.zookeeper, writer.sequencer.path))
@@ -182,7 +197,7 @@ def test_a_writer_that_loses_its_number_at_the_last_moment_does_not_run_its_bloc
     class Overtaken(Writer):
         def _wait(self, *arguments):
             previous = super()._wait(*arguments)
-            note(db.writer(US), "last moment")
+            meanwhile(db.writer(US), "last moment")
             return previous
 
     writer = db.writer(AP)
@@ -209,12 +224,39 @@ def test_a_slow_transaction_keeps_its_number_although_another_region_tries_to_fi
 
 def test_a_writer_that_pauses_in_its_transaction_is_overtaken_and_commits_nothing(db):
     def pause(_):
-        note(db.writer(US, timeout=60), "during the pause")
+        meanwhile(db.writer(US, timeout=60), "during the pause")
 
     with pytest.raises(NotCommitted, match=AP):
         note(db.writer(AP, timeout=120, idle_timeout=1), "paused", pause)
     assert holders(db, "paused") == []
     assert holders(db, "during the pause") == [US, EU, AP]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has tcp_user_timeout")
+def test_a_writer_that_stops_reading_a_result_does_not_block_the_others_for_good(db, monkeypatch):
+    def freeze(connection):
+        connection.pgconn.send_query(b"select repeat('x', 1000000) from generate_series(1, 200)")
+        meanwhile(db.writer(EU, timeout=60), "after the deaf")
+        connection.close()
+
+    monkeypatch.setattr("pghc.core.connections._hang_up", lambda _: None)  # a frozen process has no timer
+    with pytest.raises(NotCommitted):
+        note(db.writer(US, timeout=3), "deaf", freeze)
+    assert holders(db, "after the deaf") == [US, EU, AP]
+
+
+def test_a_writer_that_stops_amid_a_pipeline_does_not_block_the_others_for_good(db, monkeypatch):
+    def freeze(connection):
+        connection.pgconn.enter_pipeline_mode()
+        connection.pgconn.send_query_params(b"select 1", None)
+        connection.pgconn.flush()
+        meanwhile(db.writer(EU, timeout=60), "after the mute")
+        connection.close()
+
+    monkeypatch.setattr("pghc.core.connections._hang_up", lambda _: None)
+    with pytest.raises(NotCommitted):
+        note(db.writer(US, timeout=3, idle_timeout=60), "mute", freeze)
+    assert holders(db, "after the mute") == [US, EU, AP]
 
 
 def test_an_endless_statement_ends_with_the_time_out_and_frees_the_number(db):
@@ -244,14 +286,20 @@ def test_a_lost_reply_of_zookeeper_leaves_no_gap_and_runs_the_block_once(db, mon
 
 
 def test_a_commit_without_an_answer_may_have_happened(db):
-    def late_commit(connection):
-        connection.execute("insert into slow_commit values (1)")
-        time.sleep(max(began + 2 - time.monotonic(), 0))
+    committing = "select from pg_stat_activity where datname = current_database() and wait_event = 'advisory'"
+    lines = []
 
-    writer = db.writer(US, timeout=4)
-    began = time.monotonic()
-    with pytest.raises(MaybeCommitted, match="may have committed"):
-        note(writer, "unanswered", late_commit)
+    def slow_commit(connection):
+        connection.execute("insert into slow_commit values (1)")
+        lines.append(socket.fromfd(connection.fileno(), socket.AF_INET, socket.SOCK_STREAM))
+
+    with ThreadPoolExecutor() as pool, db.connect(US) as gate:
+        gate.execute("select pg_advisory_lock(1)")
+        writing = pool.submit(note, db.writer(US, timeout=120), "unanswered", slow_commit)
+        until("the commit is under way", lambda: db[US].execute(committing).rowcount > 0, 60)
+        with lines[0] as line:
+            line.shutdown(socket.SHUT_RDWR)
+        assert isinstance(writing.exception(60), MaybeCommitted)
     until("it has committed", lambda: holders(db, "unanswered") == [US, EU, AP], 30)
 
 
@@ -283,7 +331,7 @@ def test_a_writer_without_zookeeper_says_so(db):
 
 
 def test_retries_during_an_outage_name_the_missing_entry_and_abandon_no_more_numbers(db):
-    writer = db.writer(AP, timeout=4, patience=0.2)
+    writer = db.writer(AP, timeout=6, patience=0.2)
     with db.hold(US, AP):
         note(db.writer(US), "held")
         missing = f"entry {end(db[US])} did not arrive.*{US}"
@@ -293,6 +341,14 @@ def test_retries_during_an_outage_name_the_missing_entry_and_abandon_no_more_num
         with pytest.raises(NotCommitted, match=missing):
             note(writer, "second try")
         assert writer.sequencer.last(sync=True) == taken
+
+
+def test_a_writer_with_less_time_than_patience_gets_past_a_dead_one_by_retrying(db):
+    writer = db.writer(US, timeout=4, patience=30)
+    writer.sequencer.take(US)
+    with pytest.raises(NotCommitted):
+        note(writer, "hasty")
+    note(writer, "hasty")
 
 
 def test_old_numbers_can_be_deleted_and_the_numbering_continues(db):

@@ -109,6 +109,31 @@ def test_a_table_that_is_added_later_replicates_and_its_duplicates_are_compared(
         assert db.differences() == [Difference('"Odd name"', {"t": {}}, (US, US, EU, AP))]
 
 
+def test_a_change_that_one_primary_refuses_or_that_writes_rows_changes_none(db):
+    db[US].execute("insert into account values (1, 5)")
+    with pytest.raises(BadInput, match="changes rows"):
+        db.alter("delete from account")
+    db[AP].execute("create table here ()")
+    with pytest.raises(BadInput, match=f"{AP}-primary refused"):
+        db.alter("alter table account add more int; create table here ()")
+    assert [db[region].execute("select * from account").fetchall() for region in db.regions] == [[(1, 5)]] * 3
+
+
+def test_unlogged_tables_and_values_that_python_lacks_are_compared(cluster):
+    with Database(cluster, "begin; create unlogged table t (day date); commit") as db:
+        db[US].execute("insert into t values ('infinity')")
+        assert db.differences() == [Difference("t", {"day": "infinity"}, (US,))]
+
+
+def test_a_hold_that_ends_while_its_primary_is_down_is_released_afterwards(cluster, db):
+    with ExitStack() as killed:
+        with db.hold(US, AP):
+            killed.enter_context(Faults(cluster).kill(f"{AP}-primary"))
+        with pytest.raises(ClusterError):
+            db.hold(EU, AP).__enter__()
+    assert db.settle(120)
+
+
 def test_wrong_sql_is_refused_and_leaves_nothing(cluster):
     with pytest.raises(BadInput, match='type "nonsense" does not exist'):
         Database(cluster, "create table t (id nonsense)")
