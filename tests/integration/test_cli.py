@@ -583,7 +583,7 @@ def test_a_lab_on_a_cluster_that_ran_already_says_that_it_still_runs(
             line = lab.stderr.readline()
             assert line, "it has ended"
         lab.send_signal(signal.SIGINT)
-        said, _ = lab.communicate(timeout=60)
+        said = "".join(lab.communicate(timeout=60))
     assert "The cluster still runs" in said
     until("all is well", lambda: cluster.status().healthy)
 
