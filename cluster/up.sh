@@ -349,12 +349,16 @@ refuse_for_gone_pods() {
 wait_for_pods() {
   local wanted ready mesh count=${#names[@]} said='' quiet=$SECONDS deadline=$((SECONDS + 600))
   while :; do
-    read -r ready wanted < <(k get statefulsets,deployments -A -l $label -o jsonpath='{range .items[*]}{.status.observedGeneration}{"="}{.metadata.generation} {.status.readyReplicas} {.spec.replicas} {.status.updatedReplicas}{"\n"}{end}' |
-      awk '{ n = NF == 4 ? $2 : 0; want = NF == 4 ? $3 : $2; r += n < $4 ? n : $4; w += want } END { print r + 0, w + 0 }')
-    mesh=$(k get jobs -A -l $label -o jsonpath='{range .items[*]}{.status.succeeded}{"\n"}{end}' | grep -c 1 || true)
+    read -r ready wanted < <(k get statefulsets,deployments -A -l $label -o jsonpath='{range .items[*]}{.status.observedGeneration}{"="}{.metadata.generation} {.status.readyReplicas} {.spec.replicas} {.status.updatedReplicas}{"\n"}{end}' 2>/dev/null |
+      awk '{ n = NF == 4 ? $2 : 0; want = NF == 4 ? $3 : $2; r += n < $4 ? n : $4; w += want } END { print r + 0, w + 0 }' || true) # on a busy machine, Kubernetes may not answer for a while
+    mesh=$(k get jobs -A -l $label -o jsonpath='{range .items[*]}{.status.succeeded}{"\n"}{end}' 2>/dev/null | grep -c 1 || true)
     if [ "$ready" = "$wanted" ] && [ "$mesh" = "$count" ]; then break; fi
     if [ "$said" != "$ready $mesh" ]; then
-      step "$ready of $wanted servers and gateways are ready, $mesh of $count regions are part of the mesh"
+      if [ "$wanted" = 0 ]; then
+        step "waiting for the control plane"
+      else
+        step "$ready of $wanted servers and gateways are ready, $mesh of $count regions are part of the mesh"
+      fi
       said="$ready $mesh" quiet=$SECONDS
     elif [ "$made" != new ] && [ $((SECONDS - quiet)) -ge 5 ]; then # look for a cause, but rarely: it slows the starting pods
       unblock

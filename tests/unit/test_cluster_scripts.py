@@ -281,6 +281,19 @@ def test_up_resumes_the_paused_nodes(machine: Machine) -> None:
     assert "unpause x-worker2" in asked.read_text().splitlines()
 
 
+def test_up_waits_without_errors_for_a_control_plane_that_is_busy_for_a_while(machine: Machine) -> None:
+    complete(machine)
+    busy = """case "$*" in
+        *readyReplicas*) [ -e "$HOME/back" ] || { echo 'TLS handshake timeout' >&2; exit 1; } ;;
+        *"get jobs"*) [ -e "$HOME/back" ] || { touch "$HOME/back"; exit 1; }; printf '1\\n1\\n' ;;
+        *"-o name") echo some ;;
+        esac"""
+    machine.has("kubectl", busy)
+    done = machine.up("--name", "x")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert "waiting for the control plane" in done.stdout
+
+
 def test_the_users_kuberc_is_ignored(machine: Machine) -> None:
     complete(machine)
     machine.up("--name", "x")
