@@ -60,11 +60,11 @@ export class WorldMap {
     this.narrow = width < WIDE_PX || seen.regions.length > MOST_CARDS;
     this.element.classList.toggle("narrow", this.narrow);
     const height = this.globe.clientHeight;
-    const layout = `${width} ${height} ${palette()}`;
+    const cardRoom = 16 + this.cards[0].element.offsetHeight;
+    const layout = `${width} ${height} ${cardRoom} ${palette()}`;
     if (!width || layout === this.laidOut) return;
     this.laidOut = layout;
     const cardWidth = clamp(width / 3.7, 256, 330);
-    const cardRoom = 16 + this.cards[0].element.offsetHeight;
     const margin = this.narrow
       ? { side: 40, top: 34, bottom: 44 }
       : { side: cardWidth / 2 + 10, top: cardRoom, bottom: cardRoom };
@@ -107,10 +107,10 @@ export class WorldMap {
 
   draw(facts, time) {
     if (this.element.hidden) return;
-    this.#layout();
-    if (!this.geography) return;
     for (const server of this.view.seen.servers) this.#drawServer(server, time);
     for (const card of this.cards) this.#drawCard(card, facts, time);
+    this.#layout(); // with the height of the filled cards
+    if (!this.geography) return;
     for (const index of this.labels.keys()) this.#drawLink(index, time);
   }
 
