@@ -145,6 +145,18 @@ def test_with_a_lost_region_the_verdict_covers_only_what_reached_it(tab: Page, t
     assert tab.inner_text('[data-region="ap-south"] .count') == "lost"
 
 
+def test_a_lost_region_has_no_entry_that_its_rebuild_copies_later(tab: Page, tmp_path: Path) -> None:
+    played = play(tab, "causal-lost", tmp_path)
+    lost = played.time("did", name="lose")
+    back = next(event for event in played.find("up", server="ap-south-primary", state="running") if event["t"] > lost)
+    played.go(back["t"] - 100)
+    last = played.find("at", server="ap-south-primary")
+    had = max(field(event, "greatest") for event in last if event["t"] < lost)
+    numbers = "(all) => all.map((one) => Number(one.dataset.entry))"
+    assert max(tab.locator('[data-in="us-east"][data-state="here"]').evaluate_all(numbers)) > had
+    assert all(number <= had for number in tab.locator('[data-in="ap-south"][data-state="here"]').evaluate_all(numbers))
+
+
 @pytest.mark.parametrize(
     ("commit", "name", "headline"),
     [

@@ -156,8 +156,22 @@ export class Seen {
     if (event.origin === "log" && event.committed !== null) {
       Object.assign(event, { time: Math.max(event.time, event.asked), timed: 0, committed: null });
     }
+    // A rebuilt primary has copied its rows, with the times of the server that it copied from
+    const rebuilt = this.#rebuilt(event.region);
+    if (event.time < rebuilt) {
+      if (entry.arrivals.has(event.region)) return;
+      Object.assign(event, { time: rebuilt, timed: 0, origin: "mesh" });
+    }
     entry.take(event);
     this.#moment(event.time);
+  }
+
+  /** When the region's primary last returned from a loss of its data, by the events so far. */
+  #rebuilt(region) {
+    const states = this.states.get(`up ${this.primary(region, Infinity)}`) ?? [];
+    const loss = states.findLastIndex(({ state }) => state === "lost" || state === "rebuilding");
+    if (loss < 0) return -Infinity;
+    return states.slice(loss).find(({ state }) => state === "running")?.time ?? this.last;
   }
 
   #state(event) {
