@@ -186,7 +186,7 @@ def test_a_deleted_region_and_a_deleted_claim_get_their_volumes_back_with_the_da
     kubectl(kind, "delete", "pod", "-n", region, "-l", "app.kubernetes.io/component=api", "--now")  # without its hook
     kubectl(kind, "delete", "pvc", "data-primary-0", "-n", other, "--wait=false")
     kubectl(kind, "delete", "pod", "primary-0", "-n", other)
-    status = says(kind, lambda said: any(node.detail == "its StatefulSet is deleted" for node in said.nodes))
+    status = says(kind, lambda said: any(node.detail.endswith(" deleted") for node in said.nodes))
     assert status.remedy.startswith("`pghc up --backend kind`")
     lines: list[str] = []  # the namespace may not be gone yet
     kind.up(lines.append)

@@ -13,7 +13,7 @@ from pghc.cluster.kubernetes.access import Json, containers, waiting
 __all__ = ["KINDS", "Cause", "cause", "pod_of"]
 
 #: The kinds of object that the functions here read.
-KINDS = "pods,statefulsets,deployments"
+KINDS = "pods,statefulsets,deployments,namespaces"
 #: Kubernetes retries a container that waits for one of these reasons, but in vain.
 STUCK = ("CreateContainerConfigError", "ErrImageNeverPull", "ErrImagePull", "ImagePullBackOff", "InvalidImageName")
 
@@ -34,6 +34,8 @@ def pod_of(objects: Sequence[Json], region: str, name: str) -> Json | None:
 def cause(objects: Sequence[Json], region: str, name: str, cordoned: str = "") -> Cause:
     """Why the pod of this name does not run. ``cordoned``: the region's machine, if it is cordoned."""
     found = pod_of(objects, region, name)
+    if any(each["kind"] == "Namespace" and _name(each) == region and _is_deleted(each) for each in objects):
+        return Cause("its namespace is being deleted")
     if (not found or _is_deleted(found)) and (why := _unwanted(objects, region, name)):
         return Cause(why)
     if cordoned and (not found or _is_deleted(found) or "nodeName" not in found.get("spec", {})):
