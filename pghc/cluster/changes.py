@@ -76,7 +76,7 @@ with t as (
     select c.*, n.nspname || '.' || c.relname as name from pg_class c join pg_namespace n on n.oid = c.relnamespace
     where c.relname = any(%(names)s::name[]) and n.nspname || '.' || c.relname = any(%(tables)s)
 ), f as (
-    select p.proname, p.xmin::text as made from pg_proc p
+    select p.oid, p.proname, p.prosrc, p.xmin::text as made from pg_proc p
     where p.proname = any(%(functions)s::name[]) and p.pronamespace = to_regnamespace('pghc')
 )
 select case when relkind <> 'r' then 'a substitute for ' when relpersistence <> 'p' then 'unlogged ' else '' end
@@ -108,6 +108,12 @@ select 'function pghc.' || proname from f
 union all  -- one transaction has made all of them
 select 'its own version of function pghc.' || proname from f
 where made <> (select mode() within group (order by made) from f)
+union all  -- not every released schema has this function
+select distinct 'triggers that call the dropped function pghc.locked_top' from f where prosrc ~ 'locked_top'
+and not exists (select from pg_proc where proname = 'locked_top' and pronamespace = to_regnamespace('pghc'))
+union all
+select 'revoked the right to execute pghc.' || proname from f
+where proname <> 'begin' and not has_function_privilege('pghc', f.oid, 'execute')
 union all
 select format('the right to %%s on %%s', r, name) from t, unnest('{select,insert,update,delete}'::text[]) r
 where has_table_privilege('pghc', t.oid, r)

@@ -71,6 +71,7 @@ def _make_schema(connection: Connection, position: int, epoch: int) -> None:
         epoch = max(epoch, value(connection, "select epoch::bigint from pghc.term") or 0)
     with connection.transaction():
         connection.execute(_DROP.encode())
+        connection.execute("create schema if not exists public")
         connection.execute(bootstrap.schema().encode())
         connection.execute("update pghc.term set epoch = %s", (epoch,))
         # Just before the new chain, so that `pghc up` begins it here after an interruption

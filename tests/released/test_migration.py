@@ -70,9 +70,9 @@ def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Pat
 
 def test_an_older_cluster_that_still_runs_is_left_alone(tmp_path: Path) -> None:
     """Its supervisor holds the lock in the directory."""
-    (tmp_path / "cluster.json").write_text('{"format": 1}')
+    (tmp_path / "cluster.json").write_text('{"format": 1, "replicator_password": ""}')
     with (tmp_path / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         with pytest.raises(ClusterError, match="older version"):
             Embedded(tmp_path, owner=True).up()
-    assert json.loads((tmp_path / "cluster.json").read_text()) == {"format": 1}
+    assert json.loads((tmp_path / "cluster.json").read_text()) == {"format": 1, "replicator_password": ""}

@@ -55,9 +55,19 @@ def test_a_directory_with_the_users_files_is_refused_and_not_purged(tmp_path, na
     assert contents(tmp_path) == before
 
 
+@pytest.mark.parametrize("files", [{"cluster.json": ""}, {"cluster.json": '{"name": "mine"}', "lock": ""}])
+def test_a_project_that_resembles_a_damaged_cluster_is_not_purged(tmp_path, files):
+    for name, text in (files | {"data/template/page.html": "mine"}).items():
+        put(tmp_path / name, text)
+    before = contents(tmp_path)
+    Embedded(tmp_path).down(purge=True)
+    assert contents(tmp_path) == before
+
+
 def test_a_purge_leaves_the_files_that_the_user_has_added(tmp_path):
     stopped_cluster(tmp_path)
     added = {"data/results.csv", "data/eu-west-primary.saved/PG_VERSION", "logs/shop-api.log", "notes"}
+    added |= {"logs/saved-zookeeper.log", "data/old-eu-west-zookeeper/myid", "data/old-eu-west-primary/PG_VERSION"}
     for name in added:
         put(tmp_path / name)
     Embedded(tmp_path).down(purge=True)
@@ -172,6 +182,15 @@ def test_a_sweep_ends_servers_behind_a_link_and_with_the_name_that_macos_gives(t
     (tmp_path / "link").symlink_to("real")
     assert processes.sweep(tmp_path / way / "data") == []
     assert server.poll() is not None
+
+
+def test_down_in_a_copy_does_not_end_the_servers_behind_a_shared_link(tmp_path, python_named):
+    server = python_named("java", tmp_path / "disk")
+    stopped_cluster(tmp_path / "copy")
+    shutil.rmtree(tmp_path / "copy/data")
+    (tmp_path / "copy/data").symlink_to(tmp_path / "disk")
+    Embedded(tmp_path / "copy").down()
+    assert server.poll() is None
 
 
 def test_down_does_not_end_the_users_own_server_in_a_folder_called_data(tmp_path, python_named):

@@ -79,7 +79,7 @@ def connected(view: View, node: str) -> Iterator[Connection]:
         why = " ".join(str(error).split()) or type(error).__name__
         remedy = "See `pghc status`; `pghc up`, then the same again"
         if isinstance(error, OTHER_SCHEMA):
-            remedy = "Another version of PGHC has made this cluster: use that version, or choose another --dir"
+            remedy = "The lab's tables were changed by hand. A new chain restores them: `pghc begin`"
         raise ClusterError(f"{node}: {why}", remedy, node=node) from error
 
 

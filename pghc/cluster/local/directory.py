@@ -21,7 +21,7 @@ from pghc.cluster import topologies
 from pghc.cluster.local import places
 from pghc.cluster.local.launch import SUPERVISOR
 from pghc.cluster.surroundings import remedy
-from pghc.errors import ClusterError
+from pghc.errors import BadInput, ClusterError
 from pghc.topology import Credentials, Topology
 
 SUPERVISOR_ONCE = "pghc.backends.supervisor"  # in clusters of format 1, which may still run
@@ -87,7 +87,10 @@ class ClusterDirectory:
             return False
         except OSError as error:
             raise _failed("read", self._cluster, error) from error
-        return b'"replicator_password"' in text or _HEAD.startswith(text.strip(b"\0")) or _is_empty_file(self.lock)
+        if b'"replicator_password"' in text:
+            return True
+        # A damaged file counts only with further signs, because a user's project may have a cluster.json and a lock
+        return _is_empty_file(self.lock) and (_HEAD.startswith(text.strip(b"\0")) or self.log("supervisor").exists())
 
     def check(self) -> None:
         """Raise `ClusterError` if a cluster that starts here would use files that are not its own."""
@@ -207,9 +210,12 @@ class ClusterDirectory:
                 f"{link} is a link to {link.resolve()}, which another cluster may use; nothing was deleted",
                 "Remove the link, and its target if you do not need it. Then `pghc down --purge` deletes the rest.",
             )
+        regions = None
+        with suppress(ClusterError, BadInput):
+            regions = cluster.topology.names if (cluster := self.cluster()) and cluster.complete else None
         try:
             for folder in folders:
-                places.delete_own_files(folder)
+                places.delete_own_files(folder, regions)
             for path in (_aside(self._supervisor), self._supervisor, _aside(self._cluster), self._cluster, self.lock):
                 path.unlink(missing_ok=True)
         except OSError as error:
@@ -234,9 +240,7 @@ class ClusterDirectory:
         try:
             return _read(self._supervisor) or {}
         except ClusterError as error:
-            if isinstance(
-                error.__cause__, ValueError | IsADirectoryError
-            ):  # damaged: the next supervisor writes it again
+            if isinstance(error.__cause__, ValueError | IsADirectoryError):  # the next supervisor writes it again
                 return {}
             raise
 

@@ -11,6 +11,7 @@ import re
 import secrets
 import shlex
 import shutil
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
@@ -90,9 +91,9 @@ def check_data(directory: Path, saved: Path) -> None:
         )
 
 
-def restore_access(data: Path, uid: int | None) -> None:
+def restore_access(data: Path, uid: int | None, regions: Collection[str]) -> None:
     """Give the servers' directories the mode and the owner that they had before a `cp -r` or a `chmod -R`."""
-    for path in _own_files(data):
+    for path in _own_files(data, regions):
         if path.is_dir() and not path.is_symlink():
             path.chmod(0o700)
             if uid is not None and path.stat().st_uid != uid:
@@ -103,9 +104,12 @@ def restore_access(data: Path, uid: int | None) -> None:
         os.chown(data, uid, uid)
 
 
-def delete_own_files(folder: Path) -> None:
-    """Delete the cluster's files in its data/ or logs/, and the folder if it is empty then. Raises `OSError`."""
-    for path in _own_files(folder):
+def delete_own_files(folder: Path, regions: Collection[str] | None = None) -> None:
+    """Delete the cluster's files in its data/ or logs/, and the folder if it is empty then. Raises `OSError`.
+
+    Without ``regions``, the names of the files tell them.
+    """
+    for path in _own_files(folder, regions):
         if path.is_dir() and not path.is_symlink():
             forget_shared_memory(path)
             shutil.rmtree(path)
@@ -115,9 +119,9 @@ def delete_own_files(folder: Path) -> None:
         folder.rmdir()
 
 
-def _own_files(folder: Path) -> list[Path]:
+def _own_files(folder: Path, regions: Collection[str] | None) -> list[Path]:
     """The files that name a region come last, so an interrupted deletion can be completed."""
     names = [path.name for path in folder.iterdir()] if folder.is_dir() else []
-    regions = {re.escape(found["region"]) for found in map(_REGION.fullmatch, names) if found}
-    own = re.compile("|".join([_SHARED, *(region + _OF_REGION for region in regions)]))
+    regions = regions or {found["region"] for found in map(_REGION.fullmatch, names) if found}
+    own = re.compile("|".join([_SHARED, *(re.escape(region) + _OF_REGION for region in regions)]))
     return [folder / name for name in sorted(filter(own.fullmatch, names), key=lambda x: bool(_REGION.fullmatch(x)))]

@@ -299,7 +299,8 @@ def memory_of_trees(pids: Iterable[int]) -> dict[int, int]:
 
 def sweep(data: Path, patience: float = 10) -> list[int]:
     """Kill every server that works below ``data``. Returns the ids of remaining processes."""
-    data = data.resolve()  # as the kernel reports a process's directory
+    # The kernel reports resolved paths. But if data itself is a link, a copy of the cluster may run behind it.
+    data = data.parent.resolve() / data.name
     deadline = time.monotonic() + patience
     while left := [process for process in psutil.process_iter(["name"]) if _works_below(process, data)]:
         if time.monotonic() > deadline:

@@ -136,7 +136,7 @@ class Supervisor:
         if new:
             deployment.make_data_directory()
         else:
-            places.restore_access(deployment.data, self._tools.uid)
+            places.restore_access(deployment.data, self._tools.uid, deployment.topology.names)
         deployment.configure(wan)
         say("starting ZooKeeper" + ("; making the databases" if new else ""))
         await together([self._start_zookeeper(), self._start_databases(say, new=new)])
