@@ -14,7 +14,8 @@ from kazoo.exceptions import ConnectionLoss
 from psycopg.rows import dict_row
 from waiting import until
 
-from pghc.core import MaybeCommitted, NotCommitted, Sequencer, SetupError, Writer, install, link, verify
+from pghc.core import MaybeCommitted, NotCommitted, Row, Sequencer, SetupError, Writer, install, link, verify
+from pghc.core.connections import insert
 from pghc.faults.injection import Faults
 from pghc.lab.database import Database
 
@@ -177,6 +178,12 @@ def test_the_number_of_a_dead_writer_is_filled_in_the_name_of_its_primary(db):
     number = db.writer(AP).sequencer.take(AP)
     note(db.writer(US), "after the dead")
     assert db[US].execute("select node_id from chain where zk_id = %s", [number]).fetchone() == (AP,)
+
+
+def test_a_fill_is_skipped_at_a_primary_that_lacks_the_entry_before_it(db):
+    """The trigger would hold it, and then raise an error that is no `OrderError`."""
+    with db[AP].transaction(force_rollback=True):
+        assert not insert(db[AP], Row(end(db[AP]) + 2, AP, "too early"))
 
 
 def test_a_writer_whose_number_was_filled_does_not_run_its_block(db):

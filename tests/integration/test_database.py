@@ -9,6 +9,7 @@ import pytest
 from clusters import begun
 
 from pghc import Lab
+from pghc.cluster import databases
 from pghc.errors import BadInput, ClusterError
 from pghc.faults.injection import Faults
 from pghc.lab.database import Database, Difference
@@ -167,6 +168,14 @@ with db.hold("us-east"), db.writer("us-east").transaction():
         kernel.kill()
     Database(cluster).close()
     assert traces(cluster) == set()
+
+
+def test_the_next_use_keeps_the_database_of_another_machine(cluster, db, monkeypatch):
+    with monkeypatch.context() as elsewhere:
+        elsewhere.setattr(databases, "_machine", lambda: "0123abcd")
+        elsewhere.setattr(databases, "_in_use", set())
+        Database(cluster).close()
+    assert db.name in traces(cluster)
 
 
 @pytest.mark.slow
