@@ -179,7 +179,7 @@ def test_one_click_replaces_the_running_writer_and_a_second_tab_shows_it(
     chromium: Browser, address: str, page: Page
 ) -> None:
     run(page, "numbered")
-    expect(part(page, "headline")).to_have_text("Every entry has its own number, but links are broken")
+    expect(part(page, "headline")).to_have_text("Every entry has its own number, but hashes are wrong")
     page.get_by_role("button", name="Start causal").click()
     expect(part(page, "headline")).to_have_text("Each writer takes a number and waits for its turn", timeout=180_000)
     assert "Invalid" not in verdict(page)

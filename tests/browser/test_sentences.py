@@ -18,7 +18,7 @@ EVERYWHERE = "succeeded in all regions"
 #: Without a fault: the headline, and a part of the explanation.
 CALM = {
     "naive": ("Each region counts alone, so the chain has forked", "takes the next number from its own database"),
-    "numbered": ("Every entry has its own number, but links are broken", "each number once, so nothing forks"),
+    "numbered": ("Every entry has its own number, but hashes are wrong", "each number once, so nothing forks"),
     "locked": ("One client at a time holds the lock and writes", "All other clients wait for the lock"),
     "causal": ("Each writer takes a number and waits for its turn", "waits until every earlier entry has reached"),
     "broadcast": ("Every region applies the same log in the same order", "computes all entries from that log"),

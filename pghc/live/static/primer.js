@@ -19,7 +19,7 @@ const CHAIN_KEYS = [
   ["", "stored", "stored (colour: who wrote it)"],
   ["", "coming", "not here yet"],
   ["", "forked", "fork"],
-  ["✕", "broken", "broken link"],
+  ["✕", "broken", "wrong hash"],
 ];
 const MORE_KEYS = [
   ["80 ms", "", "on a link: the round trip, there and back. Each direction has its own delay, one way."],

@@ -214,7 +214,7 @@ function broken({ verdict, writer }) {
   if (verdict.valid !== false) return null;
   const story = {
     tone: "bad",
-    tries: [{ ...FOLLOW_ONE, label: "See how it happened" }, startWith(WRITERS.get(writer)?.next ?? "causal")],
+    tries: [{ ...FOLLOW_ONE, label: "See how it happens" }, startWith(WRITERS.get(writer)?.next ?? "causal")],
   };
   if (verdict.forked) {
     const known = writer === "naive";
@@ -226,6 +226,7 @@ function broken({ verdict, writer }) {
         known
           ? WRITERS.get(writer).method
           : "Different entries have the same number, so the regions no longer share one chain.",
+        "Replication then stops, because no database accepts a second entry with the same number.",
       ],
     };
   }
@@ -234,7 +235,7 @@ function broken({ verdict, writer }) {
     return {
       ...story,
       state: "unlinked",
-      headline: known ? "Every entry has its own number, but links are broken" : "A link of the chain is broken",
+      headline: known ? "Every entry has its own number, but hashes are wrong" : "A hash of the chain is wrong",
       why: [known ? WRITERS.get(writer).method : "An entry's hash was not computed from the entry before it."],
     };
   }
