@@ -36,7 +36,10 @@ from pghc.writers.log import fold
 ENTRIES_SENT = 16  # entries in flight; further appends wait and share one
 PARTS = 6  # an entry has at least this fraction (one of PARTS) of the unanswered appends
 READ_AHEAD = 24  # most entries per transaction
-SEGMENT = 250  # entries per segment: at most 6 MB in the memory of ZooKeeper's servers
+# Beginning a segment stalls all regions for several round trips, so it should be rare. But only ended segments are
+# truncated, so a segment also ends when entries as large as the latest would take 6 MB of ZooKeeper's memory.
+SEGMENT = 2000  # most entries per segment
+SEGMENT_APPENDS = 250_000
 PATIENCE = 1.0  # seconds without progress after which another session takes over as applier
 
 
@@ -105,7 +108,8 @@ class Broadcast(Sharing):
         self._slots.release()
         position = None if answer.exception else position_of(segment, answer.get_nowait())
         if position:
-            if position - segment.base >= self.sequencer.segment_size:
+            entries = position - segment.base
+            if entries >= self.sequencer.segment_size or entries * len(batch) >= SEGMENT_APPENDS:
                 self._ended = segment
             return
         if not answer.exception:

@@ -398,6 +398,15 @@ def test_6_a_writer_truncates_what_all_regions_have(views: dict[str, View], stac
     assert verify_chain(the_chain(views)).valid
 
 
+def test_6_broadcast_ends_a_segment_of_large_entries_early(views, monkeypatch):
+    monkeypatch.setattr("pghc.writers.broadcast.SEGMENT_APPENDS", 100)
+    with open_writer("broadcast", views["us-east"]) as writer:
+        before = writer.sequencer.rotate()
+        for _ in range(4):
+            writer.submit_many([new_id() for _ in range(50)], 60).result(60)
+        assert max(writer.sequencer.client.get_children("/pghc/log")) > before.path.rpartition("/")[2]
+
+
 # 8  The log keeps an entry until every region has it on its primary and on one replica more.
 
 
