@@ -52,5 +52,6 @@ def test_pods_are_replaced_and_a_region_is_drained_and_nothing_acknowledged_is_l
     failed = "int({}['appends'].drop('acknowledged').sum())"
     assert lesson.value(failed.format("with_hook")) < lesson.value(failed.format("without"))
     assert "Cannot evict pod as it would violate the pod's disruption budget" in lesson.shows("budget")
+    assert '"quorum" deleted' in lesson.shows("budget"), "a reader may leave the lesson after any cell"
     assert lesson.shows("repair").splitlines()[-1].startswith("Valid: ")
     assert lesson.answer(lesson.solution()).startswith("GREEN")
