@@ -143,7 +143,7 @@ def _limit(number: float) -> int:
 REMEDIES = {
     "could not create shared memory segment": "Each Postgres server takes a segment of shared memory, and this machine "
     "has none left (macOS has 32). Stop another cluster, or raise `kern.sysv.shmmni` (on Linux `kernel.shmmni`).",
-    "database files are incompatible with server": "Another version of Postgres has written this data. Install that "
+    "was initialized by PostgreSQL version": "Another version of Postgres has written this data. Install that "
     "version, or choose another --dir.",
     'postgresql.auto.conf" contains errors': "Remove the setting that `alter system` has written to that file.",
     "No locks available": "This file system has no locks. Choose a --dir on a local disk.",

@@ -695,6 +695,7 @@ def test_a_port_that_is_taken_after_its_choice_is_replaced(
 def test_a_damaged_state_file_is_named_and_purge_gets_rid_of_it(directory: Path) -> None:
     directory.mkdir()
     (directory / "cluster.json").write_text("{")
+    (directory / "lock").touch()
     with pytest.raises(ClusterError, match=r"cluster\.json"):
         Embedded(directory).up()
     Embedded(directory).down(purge=True)
