@@ -401,7 +401,7 @@ class Refusing:
 @pytest.fixture
 def refusing(monkeypatch: pytest.MonkeyPatch) -> type[Refusing]:
     monkeypatch.setattr(Refusing, "opened", [])
-    monkeypatch.setattr(service, "writer_class", lambda _name: Refusing)
+    monkeypatch.setattr(service, "writer_class", lambda *_: Refusing)
     monkeypatch.setattr(service, "open_writer", lambda *_: Refusing())
     monkeypatch.setattr(service, "Users", lambda *_: nullcontext())
     monkeypatch.setattr(service, "OPENING", 60.0)  # so each append waits for the end of the first attempt
