@@ -58,7 +58,7 @@ def note(writer, says, then=lambda connection: None):
 
 
 def meanwhile(writer, says):
-    """Let another client insert a note while this one stands still."""
+    """Let another client insert a note while this one is paused."""
     with ThreadPoolExecutor() as pool:
         pool.submit(note, writer, says).result()
 
