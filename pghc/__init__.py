@@ -5,8 +5,13 @@ What a lesson needs can be imported from here: ``from pghc import Lab, predict, 
 
 from __future__ import annotations
 
+import sys
 from importlib import import_module
 from typing import Any
+
+from pghc.compat.finder import OldNames
+
+sys.meta_path.insert(0, OldNames())  # released programs import some names from modules that they have left
 
 #: Where each public name is. A module is imported when one of its names is used, so the command line neither waits for
 #: nor has the notebooks' packages.

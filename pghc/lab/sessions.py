@@ -22,6 +22,7 @@ import pandas as pd
 
 from pghc.errors import BadInput, Behind, PghcError, Unavailable
 from pghc.lab.losses import wait_for_replicas
+from pghc.plumbing.batching import Sharing
 from pghc.store import Cursor, Reader, Store
 from pghc.topology import View
 from pghc.verify import history
@@ -34,7 +35,6 @@ from pghc.workload.lease import Lease
 from pghc.workload.runs import new_history, record_inheritance
 from pghc.writers import Base, new_request_id, open_writer, writer_class
 from pghc.writers.causal import InOrder
-from pghc.writers.sharing import Sharing
 
 #: Seconds that a read may wait, and seconds to wait for rows that a cut link may block.
 PATIENCE, BRIEF = 10.0, 1.5

@@ -33,10 +33,10 @@ from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.states import KazooState
 
 from pghc.errors import ClusterError, Unavailable
+from pghc.plumbing.batching import Sharing
 from pghc.sequencer import remaining
 from pghc.topology import View
 from pghc.writers import Writer
-from pghc.writers.sharing import Sharing
 from pghc.zookeeper import LOST, SESSION_SECONDS, connect
 
 USERS = "/pghc/users"

@@ -16,6 +16,7 @@ from typing import Any, Unpack
 
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError
+from pghc.plumbing.batching import IN_FLIGHT
 from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.verify.merge import merge
@@ -31,7 +32,6 @@ from pghc.workload.results import new_history as new_history
 from pghc.workload.results import own_place as own_place
 from pghc.workload.threads import ClientThreads
 from pghc.writers import Writer, check_name, writer_class
-from pghc.writers.sharing import IN_FLIGHT
 
 Progress = Callable[[float, int, int], None]  # seconds so far, appends acknowledged, appends that failed
 

@@ -1,0 +1,62 @@
+"""Makes the names of `table.MOVED` importable from their old modules, also from modules that no longer exist.
+
+Such a module gets a ``__getattr__`` (PEP 562), which Python asks only for names that the module lacks.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from functools import partial
+from importlib import import_module
+from importlib.abc import Loader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import ModuleType
+
+from pghc.compat.table import MOVED, REST
+
+__all__ = ["OldNames"]
+
+
+class OldNames:
+    """A finder for ``sys.meta_path``. It leaves every module alone that the table does not list."""
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name not in MOVED:
+            return None
+        spec = PathFinder.find_spec(name, path, target)
+        if spec is None or spec.origin is None:  # without an origin it is a folder that only holds old bytecode
+            return ModuleSpec(name, _RemovedModule(), is_package=True)
+        spec.loader = _PresentModule(name, spec.origin)
+        return spec
+
+
+class _PresentModule(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        vars(module)["__getattr__"] = partial(_moved, self.name)
+
+
+class _RemovedModule(Loader):
+    def exec_module(self, module: ModuleType) -> None:
+        vars(module)["__all__"] = _names_of(module.__name__)
+        vars(module)["__getattr__"] = partial(_moved, module.__name__)
+
+
+def _names_of(old: str) -> list[str]:
+    """What ``from OLD import *`` gives."""
+    names = [name for name in MOVED[old] if name != REST]
+    if REST in MOVED[old]:
+        names += [name for name in vars(import_module(MOVED[old][REST])) if not name.startswith("_")]
+    return names
+
+
+def _moved(old: str, name: str) -> object:
+    place = MOVED[old].get(name, MOVED[old].get(REST))
+    if place is not None and not name.startswith("__"):
+        module, _, new_name = place.partition(":")
+        new_name = new_name or name
+        if hasattr(import_module(module), new_name):
+            warnings.warn(f"{old}.{name} is now {module}.{new_name}", DeprecationWarning, stacklevel=2)
+            return getattr(import_module(module), new_name)
+    raise AttributeError(f"module {old!r} has no attribute {name!r}")

@@ -1,0 +1,26 @@
+"""Where the released names are today."""
+
+from __future__ import annotations
+
+__all__ = ["MOVED", "REST"]
+
+#: In place of a name: all other names of a module that no longer exists.
+REST = "*"
+
+#: By old module and old name: "module" if the name is the same there, else "module:name".
+MOVED: dict[str, dict[str, str]] = {
+    # The writers and their plumbing
+    "pghc.writers.housekeeping": {REST: "pghc.plumbing.housekeeping"},
+    "pghc.writers.sharing": {REST: "pghc.plumbing.batching"},
+    #
+    # Clients and runs
+    #
+    # The command line
+    #
+    # Servers as child processes
+    #
+    # Servers on Kubernetes
+    #
+    # The lessons
+    #
+}
