@@ -1,6 +1,6 @@
 """Run lessons and store their outputs, or check that the stored outputs belong to the current cells.
 
-    scripts/notebooks.py notebooks/03-causality.ipynb    run these lessons on the cluster of PGHC_DIR; default: all
+    scripts/notebooks.py notebooks/1-core/02-chain.ipynb run these lessons on the cluster of PGHC_DIR; default: all
     scripts/notebooks.py --check                         exit code 1 and a line for each lesson with old outputs
 
 Execution times and paths of this machine are not stored. A hash tells which cells made the outputs.
@@ -12,6 +12,7 @@ import hashlib
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import nbformat
@@ -33,11 +34,14 @@ def fingerprint(notebook: nbformat.NotebookNode) -> str:
 def run(path: Path) -> None:
     notebook = nbformat.read(path, as_version=4)
     patience = {"timeout": 300, "iopub_timeout": 300}  # by default, late outputs are lost after 4 s
-    client = NotebookClient(notebook, **patience, resources={"metadata": {"path": str(path.parent)}})
-    client.execute()
+    with tempfile.TemporaryDirectory() as directory:  # a lesson may write a file
+        NotebookClient(notebook, **patience, resources={"metadata": {"path": directory}}).execute()
+    notebook.metadata.pop("widgets", None)
     for cell in notebook.cells:  # progress lines are not worth storing
         if cell.cell_type == "code":
             cell.outputs = [output for output in cell.outputs if output.get("name") != "stderr"]
+            for output in cell.outputs:  # without its kernel a widget is dead, and its text is shown instead
+                output.get("data", {}).pop("application/vnd.jupyter.widget-view+json", None)
     notebook.metadata["language_info"] = {"name": "python"}
     notebook.metadata["pghc"] = {"outputs_of": fingerprint(notebook)}
     nbformat.write(notebook, path)
@@ -66,7 +70,7 @@ def faults(path: Path) -> list[str]:
 
 def main() -> int:
     arguments = sys.argv[1:]
-    paths = [Path(each).resolve() for each in arguments if each != "--check"] or sorted(LESSONS.glob("*.ipynb"))
+    paths = [Path(each).resolve() for each in arguments if each != "--check"] or sorted(LESSONS.glob("[0-9]-*/*.ipynb"))
     if "--check" in arguments:
         wrong = [f"{path.name}: {fault}" for path in paths for fault in faults(path)]
         sys.stdout.writelines(f"{each}. Run scripts/notebooks.py on it.\n" for each in wrong)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from clusters import unfork
-from lessons_run import NOTEBOOKS, Lesson
+from lessons_run import Lesson, path_of
 from testbook import testbook
 from testbook.client import TestbookNotebookClient
 
@@ -18,8 +18,8 @@ from pghc.cluster.local.embedded import Embedded
 #: Seconds: for a cell, of which the longest take a minute on a quiet machine; for a lesson and the first test of it.
 CELL_SECONDS, LESSON_SECONDS = 300, 900
 
-#: Lessons that also run on Kubernetes, besides those about it (tests/kind/test_lessons.py).
-ON_KIND = {"00-tour"}
+#: Lessons that also run on Kubernetes, besides the one about it (tests/kind/test_lessons.py).
+ON_KIND = {"01-causality", "02-chain", "03-consensus", "04-total-order"}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -57,17 +57,18 @@ def opened(request: pytest.FixtureRequest, where: str) -> Iterator[TestbookNoteb
     backend: Backend = request.getfixturevalue(fixture)
     if not backend.status().healthy:
         backend.up()
+    workplace = request.getfixturevalue("tmp_path_factory").mktemp(name)  # a lesson may write a file
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PGHC_BACKEND", where)
         if isinstance(backend, Embedded):
             patch.setenv("PGHC_DIR", str(backend.directory))
         options = {
-            "resources": {"metadata": {"path": str(NOTEBOOKS)}},
+            "resources": {"metadata": {"path": str(workplace)}},
             "startup_timeout": CELL_SECONDS,
             "timeout": CELL_SECONDS,
             # What a cell shows may come later than the word that it has ended; by default it is lost after 4 s
             "iopub_timeout": CELL_SECONDS,
         }
-        with testbook(NOTEBOOKS / f"{name}.ipynb", execute=False, **options) as client:
+        with testbook(path_of(name), execute=False, **options) as client:
             yield client
     unfork(backend)

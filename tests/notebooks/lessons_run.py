@@ -11,6 +11,12 @@ from testbook.client import TestbookNotebookClient
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
 
 
+def path_of(name: str) -> Path:
+    """The file of a lesson such as "02-chain"."""
+    [path] = NOTEBOOKS.glob(f"*/{name}.ipynb")
+    return path
+
+
 class Lesson:
     """A lesson that has been run."""
 
@@ -23,7 +29,7 @@ class Lesson:
         texts = []
         for output in self._cell(tag).outputs:
             texts += [output["text"]] if output.output_type == "stream" else [output.data.get("text/plain", "")]
-        return "\n".join(texts)
+        return "\n".join(texts).replace("\r", "")  # a shell command writes to a terminal
 
     def source(self, tag: str) -> str:
         """The code of the cell with this tag."""
@@ -48,15 +54,24 @@ class Lesson:
         """What the expression is worth in the lesson's kernel, by way of JSON."""
         return self._client.value(expression)
 
-    def answer(self, code: str) -> str:
-        """What the checker of the exercise says of this answer."""
-        self._client.inject(code, pop=True)
-        self._client.execute_cell("check")
-        return self.shows("check")
+    def rerun(self, tag: str) -> str:
+        """What the cell with this tag shows when it is run now."""
+        self._client.execute_cell(tag)
+        return self.shows(tag)
 
-    def solution(self) -> str:
-        """The model solution."""
-        return (NOTEBOOKS / "solutions" / f"{self.name[:2]}.py").read_text()
+    def answer(self, exercise: str, code: str) -> str:
+        """What the check of this exercise says of this answer."""
+        self._client.inject(code, pop=True)
+        return self.rerun(f"check-{exercise}")
+
+    def solution(self, exercise: str) -> str:
+        """The model solution of this exercise."""
+        return (NOTEBOOKS / "solutions" / f"{self.name[:2]}-{exercise}.py").read_text()
+
+    def mistake(self, exercise: str, part: str, instead: str) -> str:
+        """What the check says of the model solution with ``instead`` in place of ``part``."""
+        assert part in self.solution(exercise)
+        return self.answer(exercise, self.solution(exercise).replace(part, instead))
 
     def _cell(self, tag: str) -> Any:
         found = [cell for cell in self._client.cells if tag in cell.metadata.get("tags", [])]

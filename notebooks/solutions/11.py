@@ -1,8 +1,0 @@
-# Lesson 11. Typical wrong answers: only the primaries (their disks may be lost); the slowest replica (one that is away
-# for a week would fill the log); believing the report of a deposed primary; forgetting a region without a report.
-def safe_to_truncate(reports, terms):
-    safe = dict.fromkeys(terms, 0)
-    for region, epoch, primary, replicas in reports:
-        if epoch == terms[region]:
-            safe[region] = min(primary, max(replicas))
-    return min(safe.values())
