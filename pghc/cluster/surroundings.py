@@ -184,6 +184,32 @@ def users_own(variable: str, usual: str) -> Path:
     return own / Path(usual).name.strip(".")
 
 
+OTHER_CACHE = "Free some space, or set XDG_CACHE_HOME to a directory that you can write to."
+
+
+def cache() -> Path:
+    """The directory of fetched files, for all clusters of this user. Root's servers cannot reach root's home."""
+    if os.geteuid() == 0:
+        return Path("/var/cache/pghc")
+    return users_own("XDG_CACHE_HOME", ".cache")
+
+
+def make_in_cache(directory: Path) -> None:
+    """Make a directory that the servers' user can read. Raises `ClusterError`."""
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+        if os.geteuid() == 0:
+            for step in (directory, *directory.parents):
+                if step.is_relative_to(cache()):
+                    step.chmod(0o755)
+    except OSError as error:
+        raise ClusterError(f"the cache {directory} cannot be made: {error.strerror}", OTHER_CACHE) from error
+
+
+def unwritable_cache(error: OSError) -> ClusterError:
+    return ClusterError(f"the cache {cache()} cannot be written: {error.strerror or error}", OTHER_CACHE)
+
+
 def place(directory: str | Path) -> Path:
     """The absolute path of a directory that the user has named, with ``~`` expanded. Raises `BadInput`."""
     given = os.fspath(directory)

@@ -1,0 +1,95 @@
+"""The child process of `pghc.cluster.conda`: it resolves and installs packages with py-rattler.
+
+Arguments: the channel, the folder to fill, the path that this folder will get, and the specs. Each line of its output
+has two numbers: the bytes that it has downloaded, and all that it must download. It ends when its input ends.
+py-rattler checks each package against the SHA-256 in the channel's index, and runs none of a package's scripts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+import sys
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+from rattler import Client, Gateway, RepoDataRecord, VirtualPackage, install, solve
+from rattler.install import InstallerReporter
+from rattler.networking import RetryMiddleware
+
+__all__: list[str] = []
+
+
+class _Reporter(InstallerReporter):
+    """py-rattler calls it from several threads."""
+
+    def __init__(self, total_bytes: int) -> None:
+        self._total_bytes = total_bytes
+        self._bytes_of_download: dict[int, int] = {}
+        self._downloads = itertools.count()
+        self._lock = threading.Lock()
+
+    def on_transaction_start(self, total_operations: int) -> None:
+        self._print()
+
+    def on_download_start(self, cache_entry: int) -> int:
+        return next(self._downloads)
+
+    def on_download_progress(self, download_idx: int, progress: int, total: int | None) -> None:
+        with self._lock:
+            self._bytes_of_download[download_idx] = progress
+        self._print()
+
+    def on_link_complete(self, index: int) -> None:
+        self._print()
+
+    def _print(self) -> None:
+        with self._lock:
+            done_bytes = min(sum(self._bytes_of_download.values()), self._total_bytes)  # a retry counts twice
+            sys.stdout.write(f"{done_bytes} {self._total_bytes}\n")
+            sys.stdout.flush()
+
+
+async def _install(channel: str, unfinished: Path, target: Path, specs: Sequence[str]) -> None:
+    packages = target.with_name("packages")  # all folders link to these files, so they share their libraries
+    client = Client([RetryMiddleware()])
+    gateway = Gateway(cache_dir=target.with_name("index"), client=client)
+    records = await solve([channel], specs, gateway=gateway, virtual_packages=VirtualPackage.detect())
+    missing_bytes = sum(record.size or 0 for record in records if not _is_cached(record, packages))
+    await install(
+        records,
+        unfinished,
+        alternative_target_prefix=target,
+        cache_dir=packages,
+        client=client,
+        execute_link_scripts=False,
+        reporter=_Reporter(missing_bytes),  # type: ignore[abstract]  # the other methods do nothing
+    )
+
+
+def _is_cached(record: RepoDataRecord, packages: Path) -> bool:
+    return (packages / f"{record.name.normalized}-{record.version}-{record.build}").exists()
+
+
+def _end_with_input() -> None:
+    os.read(sys.stdin.fileno(), 1)
+    os._exit(1)
+
+
+def _main() -> None:
+    channel, unfinished, target, *specs = sys.argv[1:]
+    threading.Thread(target=_end_with_input, daemon=True).start()
+    exit_code = 0
+    try:
+        asyncio.run(_install(channel, Path(unfinished), Path(target), specs))
+    except Exception as error:  # py-rattler's errors have no common base
+        sys.stderr.write(" ".join(str(error).split()) + "\n")
+        sys.stderr.flush()
+        exit_code = 1
+    os._exit(exit_code)  # py-rattler's threads may still call Python, which is not safe while it shuts down
+
+
+if __name__ == "__main__":
+    _main()
