@@ -1,20 +1,21 @@
 """PGHC: a laboratory for consensus, total-order broadcast and causality on real servers.
 
-What a lesson needs can be imported from here: ``from pghc import Lab, predict, link``.
+What a lesson needs can be imported from here: ``from pghc import Lab, predict, link``. A module is imported when one of
+its names is first used, so the command line neither waits for the notebooks' packages nor needs them.
+
+To export a name, add it twice: to `_NAMES`, which Python reads, and to the imports below, which editors and mypy read.
 """
 
 from __future__ import annotations
 
 import sys
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING
 
 from pghc.compat.finder import OldNames
 
 sys.meta_path.insert(0, OldNames())  # released programs import some names from modules that they have left
 
-#: Where each public name is. A module is imported when one of its names is used, so the command line neither waits for
-#: nor has the notebooks' packages.
 _NAMES = {
     "pghc.chain": ["ROOT", "Row", "extend", "link", "successor"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
@@ -24,15 +25,34 @@ _NAMES = {
     "pghc.lab.database": ["Database"],
     "pghc.lab.lab": ["Lab"],
     "pghc.lab.lessons": [
-        *("SequencedWriter", "judge", "judge_pages", "predict", "show_source", "skip_what_waits", "time_steps")
+        "SequencedWriter",
+        "judge",
+        "judge_pages",
+        "predict",
+        "show_source",
+        "skip_what_waits",
+        "time_steps",
     ],
     "pghc.lab.losses": ["OpenTransaction", "replicas_away"],
     "pghc.lab.plots": [
-        *("calls", "causes", "happens_before", "inversions", "judgements", "rewrites", "spacetime", "times_given")
+        "calls",
+        "causes",
+        "happens_before",
+        "inversions",
+        "judgements",
+        "rewrites",
+        "spacetime",
+        "times_given",
     ],
     "pghc.lab.seats": ["STAMP", "Seats", "Tally"],
     "pghc.lab.sessions": [
-        *("Clients", "any_replica", "not_older", "own_primary", "replay_held", "up_to_the_log", "wait_for_news")
+        "Clients",
+        "any_replica",
+        "not_older",
+        "own_primary",
+        "replay_held",
+        "up_to_the_log",
+        "wait_for_news",
     ],
     "pghc.lab.sleeper": ["Sleeper", "hold_and_sleep"],
     "pghc.lab.timeline": ["Lag"],
@@ -50,13 +70,85 @@ _NAMES = {
 }
 _MODULE_OF = {name: module for module, names in _NAMES.items() for name in names}
 
+if TYPE_CHECKING:
+    from pghc.chain import ROOT as ROOT
+    from pghc.chain import Row as Row
+    from pghc.chain import extend as extend
+    from pghc.chain import link as link
+    from pghc.chain import successor as successor
+    from pghc.errors import Conflict as Conflict
+    from pghc.errors import Indefinite as Indefinite
+    from pghc.errors import Unavailable as Unavailable
+    from pghc.lab import exercises as exercises
+    from pghc.lab.board import Board as Board
+    from pghc.lab.board import watch_chain as watch_chain
+    from pghc.lab.capstone import answered as answered
+    from pghc.lab.capstone import ordeal as ordeal
+    from pghc.lab.capstone import own_writer as own_writer
+    from pghc.lab.capstone import under_nemesis as under_nemesis
+    from pghc.lab.database import Database as Database
+    from pghc.lab.lab import Lab as Lab
+    from pghc.lab.lessons import SequencedWriter as SequencedWriter
+    from pghc.lab.lessons import judge as judge
+    from pghc.lab.lessons import judge_pages as judge_pages
+    from pghc.lab.lessons import predict as predict
+    from pghc.lab.lessons import show_source as show_source
+    from pghc.lab.lessons import skip_what_waits as skip_what_waits
+    from pghc.lab.lessons import time_steps as time_steps
+    from pghc.lab.losses import OpenTransaction as OpenTransaction
+    from pghc.lab.losses import replicas_away as replicas_away
+    from pghc.lab.plots import calls as calls
+    from pghc.lab.plots import causes as causes
+    from pghc.lab.plots import happens_before as happens_before
+    from pghc.lab.plots import inversions as inversions
+    from pghc.lab.plots import judgements as judgements
+    from pghc.lab.plots import rewrites as rewrites
+    from pghc.lab.plots import spacetime as spacetime
+    from pghc.lab.plots import times_given as times_given
+    from pghc.lab.seats import STAMP as STAMP
+    from pghc.lab.seats import Seats as Seats
+    from pghc.lab.seats import Tally as Tally
+    from pghc.lab.sessions import Clients as Clients
+    from pghc.lab.sessions import any_replica as any_replica
+    from pghc.lab.sessions import not_older as not_older
+    from pghc.lab.sessions import own_primary as own_primary
+    from pghc.lab.sessions import replay_held as replay_held
+    from pghc.lab.sessions import up_to_the_log as up_to_the_log
+    from pghc.lab.sessions import wait_for_news as wait_for_news
+    from pghc.lab.sleeper import Sleeper as Sleeper
+    from pghc.lab.sleeper import hold_and_sleep as hold_and_sleep
+    from pghc.lab.timeline import Lag as Lag
+    from pghc.mutex import Mutex as Mutex
+    from pghc.mutex import Register as Register
+    from pghc.sequencer import Entry as Entry
+    from pghc.sequencer import Sequencer as Sequencer
+    from pghc.store import Reader as Reader
+    from pghc.store import Store as Store
+    from pghc.verify.clocks import judged as judged
+    from pghc.verify.clocks import lamport as lamport
+    from pghc.verify.clocks import links as links
+    from pghc.verify.clocks import pasts as pasts
+    from pghc.verify.clocks import vectors as vectors
+    from pghc.verify.hashchain import verify_chain as verify_chain
+    from pghc.verify.promises import ANSWERS as ANSWERS
+    from pghc.verify.promises import decide as decide
+    from pghc.workload.latency import take_numbers as take_numbers
+    from pghc.writers import Base as Base
+    from pghc.writers import no_step as no_step
+    from pghc.writers import open_writer as open_writer
+    from pghc.writers import sent as sent
+    from pghc.writers import writer_class as writer_class
+    from pghc.writers.batched import Causal as Causal
+    from pghc.writers.numbered import Numbered as Numbered
+    from pghc.zookeeper import SESSION_SECONDS as SESSION_SECONDS
+else:  # hidden from mypy, which would otherwise accept every misspelt name
+    __all__ = sorted(_MODULE_OF)
 
-def __getattr__(name: str) -> Any:
-    if name not in _MODULE_OF:
-        raise AttributeError(f"module 'pghc' has no attribute {name!r}")
-    module = import_module(_MODULE_OF[name])
-    return getattr(module, name) if hasattr(module, name) else import_module(f"{module.__name__}.{name}")
+    def __getattr__(name: str) -> object:
+        if name not in _MODULE_OF:
+            raise AttributeError(f"module 'pghc' has no attribute {name!r}")
+        module = import_module(_MODULE_OF[name])
+        return getattr(module, name) if hasattr(module, name) else import_module(f"{module.__name__}.{name}")
 
-
-def __dir__() -> list[str]:
-    return sorted(_MODULE_OF)
+    def __dir__() -> list[str]:
+        return __all__
