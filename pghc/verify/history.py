@@ -28,6 +28,8 @@ as pairs of request id and zk_id, complete over all lines of the final and read 
 this table the checker knows which append made each entry. Without it the checker can only count entries. ``caught_up``
 false: the region was still receiving entries when it was read, so a missing entry there proves nothing. ``alone``
 false: other programs wrote to the chain during the run, so the checker accepts entries that no client asked for.
+
+A region that could not be read has a final without rows, with ``caught_up`` false and with an ``error``.
 """
 
 from __future__ import annotations
@@ -77,6 +79,7 @@ class Recorder:
         self._file = open_file(path)
         self._clock = clock
         self._lock = Lock()
+        self._begun_finals: set[str] = set()
 
     def invoke(self, process: str, region: str, op: Op, request_id: str | None, node: str, value: Any = None) -> None:
         """Call this before the client sends its request to ``node``."""
@@ -118,8 +121,15 @@ class Recorder:
         part = next(parts, Final((), True, none, caught_up, alone))
         for following in parts:
             self._write(f"{region}/final", region, "final", "read", None, node, part)
+            self._begun_finals.add(region)
             part = following
         self._write(f"{region}/final", region, "final", "read", None, node, part._replace(more=False))
+
+    def unreadable(self, region: str, node: str, error: object, *, alone: bool = True) -> None:
+        """In place of `final`, or after it has raised: ``node``'s chain could not be read. The verdict is unknown."""
+        if region not in self._begun_finals:  # else that final stays incomplete, which says the same
+            nothing = Final((), caught_up=False, alone=alone)
+            self._write(f"{region}/final", region, "final", "read", None, node, nothing, str(error))
 
     def flush(self) -> None:
         with self._lock:

@@ -62,14 +62,17 @@ class Judgement:
     def _unchecked(self) -> tuple[str, ...]:
         if not self._chains:
             return ("lost appends and regions that disagree, as no chain was read at the end",)
-        missing = ", ".join(self._heard.unread())
-        return (
-            *([f"the chain of {missing}, which was not read at the end"] if missing else []),
-            *(f"the chain of {one.region} above entry {one.walk.at}, where its final is cut"
-              for one in self._chains if not one.whole),
-            *(f"{count(len(places), 'entry')} that {region} may still receive"
-              for (region, _), places in self._heard.awaited.items() if places),
-        )  # fmt: skip
+        unchecked = []
+        if missing := ", ".join(self._heard.unread()):
+            unchecked.append(f"the chain of {missing}, which was not read at the end")
+        for chain in self._chains:
+            if not chain.whole:
+                unchecked.append(f"the chain of {chain.region} above entry {chain.walk.at}, where its final is cut")
+            if chain.unreadable:
+                unchecked.append(f"the chain of {chain.region}, which could not be read")
+            elif places := self._heard.awaited.get((chain.region, chain.node)):
+                unchecked.append(f"{count(len(places), 'entry')} that {chain.region} may still receive")
+        return tuple(unchecked)
 
     def _unknown(self) -> str:
         """Why the verdict is unknown, or an empty string."""
@@ -78,6 +81,8 @@ class Judgement:
         for chain in self._chains:
             if not chain.whole:
                 return f"the final chain of {chain.region} is incomplete. The part that was read is in order"
+        if away := ", ".join(chain.region for chain in self._chains if chain.unreadable):
+            return f"{away} did not answer at the end of the run. No anomaly was found in what could be read"
         for (region, _), places in self._heard.awaited.items():
             if places:
                 lacks = f"lacked {count(len(places), 'entry')} that it may still receive"

@@ -135,6 +135,8 @@ class RegionChain:
     def __init__(self, findings: Findings, event: Event) -> None:
         self.region, self.node = event.region, event.node
         self.caught_up, self.alone = event.value.caught_up, event.value.alone
+        #: The region did not answer, so its final says nothing of the entries that it has.
+        self.unreadable = event.error is not None and not self.caught_up and not event.value.rows
         self.walk = Walk(findings, self.region, lagging=not self.caught_up)
         self.odd: dict[int, list[Row]] = {}
         self.requests = None if event.value.requests is None else Requests()

@@ -94,7 +94,7 @@ def _record_finals(path: Path, views: Sequence[View], behind: dict[str, str], le
                         recorder.final(view.region, store.node, now.chain(), now.requests(), **held)
                 except Unavailable as error:
                     behind[view.region] = f"could not be read at the end: {error.what}"
-                    recorder.final(view.region, view.primary(), (), caught_up=False, alone=alone)
+                    recorder.unreadable(view.region, view.primary(), error.what, alone=alone)
         lease.check(ELECTION)
         if lease.alone == alone:
             return
