@@ -276,7 +276,7 @@ load() { # load the images into the nodes that do not have them
     for image in "${images[@]}"; do
       if ! grep -qx "docker.io/$image" <<< "$there"; then missing+=("$node"); break; fi
     done
-    # the directories of the volumes (pghc/cluster/kubernetes/manifests.py), owned by the servers' user
+    # the directories of the volumes (pghc/cluster/kubernetes/manifests), owned by the servers' user
     bounded 60 docker exec "$node" sh -c 'for d in primary-0 zookeeper-0 replica-1 replica-2 replica-3 replica-4 replica-5; do [ -d /var/lib/pghc/$d ] || install -d -o 10001 -g 10001 -m 0700 /var/lib/pghc/$d; done'
   done
   [ ${#missing[@]} != 0 ] || return 0

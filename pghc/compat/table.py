@@ -20,7 +20,13 @@ MOVED: dict[str, dict[str, str]] = {
     # Servers as child processes
     #
     # Servers on Kubernetes
+    "pghc.cluster.kubernetes.manifests": {"main": "pghc.cluster.kubernetes.manifests.__main__"},
+    "pghc.lab.kubernetes": {REST: "pghc.compat.kubernetes"},
     #
     # The lessons
+    "pghc.lab.exercises": {
+        "lesson15": "pghc.compat.kubernetes",
+        "lesson16": "pghc.compat.kubernetes",
+    },
     #
 }

@@ -16,8 +16,6 @@ from pghc.errors import BadInput, Conflict, Indefinite, PghcError, Unavailable, 
 from pghc.lab.capstone import answered, judge_writer
 from pghc.lab.checking import Wrong, checker, expect, unwritten
 from pghc.lab.judging import OwnAppend, Region, SequencedWriter, Takes, judge
-from pghc.lab.kubernetes import lesson15 as lesson15
-from pghc.lab.kubernetes import lesson16 as lesson16
 from pghc.topology import View
 from pghc.verify.clocks import join, precedes
 from pghc.verify.promises import GUARANTEES, Operation, broken_guarantees

@@ -1,4 +1,4 @@
-# kind expects a default class. The lab brings its own volumes (pghc/cluster/kubernetes/manifests.py), so no provisioner is needed.
+# kind expects a default class. The lab brings its own volumes (pghc/cluster/kubernetes/manifests), so no provisioner is needed.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:

@@ -1,4 +1,4 @@
-"""For the lessons on Kubernetes: commands that run while clients append, what the clients notice, and the checkers."""
+"""For the released lessons 15 and 16: commands that run while clients append, what clients notice, and the checkers."""
 
 from __future__ import annotations
 
@@ -9,20 +9,23 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import combinations, pairwise
-from typing import TYPE_CHECKING
 
 import httpx
 import pandas as pd
 
 from pghc.chain import Row, extend
-from pghc.lab.lessons import Wrong, checker, expect
-from pghc.workload.runs import Run
+from pghc.lab.checking import Wrong, checker, expect
+from pghc.lab.lab import Lab
+from pghc.workload.results import Run
 
-if TYPE_CHECKING:
-    from pghc.lab.lab import Lab
+__all__ = ["ask_api", "lesson15", "lesson16", "shell", "waits"]
 
-#: Seconds that a command may take, and that a client waits for an API node's answer and for its return.
-COMMAND, ANSWER, RETURN = 180.0, 10.0, 30.0
+#: Seconds that a command may take.
+COMMAND = 180.0
+#: Seconds that a client waits for an API node's answer.
+ANSWER = 10.0
+#: Seconds that a client waits for an API node's return.
+RETURN = 30.0
 #: A connection for each request, so that Kubernetes chooses the pod each time.
 NO_REUSE = httpx.Limits(max_keepalive_connections=0)
 
@@ -108,14 +111,26 @@ def lesson15(last_common: Callable[[Mapping[str, Sequence[Row]]], int]) -> str:
     forked = [*good[:2], *other]
     cases: list[tuple[dict[str, list[Row]], int, str, str]] = [
         ({"us-east": good, "eu-west": good}, 4, "two equal chains of 4 entries", "they agree to their end"),
-        ({"us-east": good, "eu-west": good[:3]}, 3, "one region that lacks the newest of 4 entries",
-         "a region that is behind does not disagree"),
-        ({"us-east": good, "eu-west": forked}, 2, "two chains of 4 entries that fork after entry 2",
-         "entry 3 has the same number and another hash"),
-        ({"us-east": good, "eu-west": good, "ap-south": forked}, 2, "three regions, of which the third forked",
-         "all regions count, not the first two"),
+        (
+            {"us-east": good, "eu-west": good[:3]},
+            3,
+            "one region that lacks the newest of 4 entries",
+            "a region that is behind does not disagree",
+        ),
+        (
+            {"us-east": good, "eu-west": forked},
+            2,
+            "two chains of 4 entries that fork after entry 2",
+            "entry 3 has the same number and another hash",
+        ),
+        (
+            {"us-east": good, "eu-west": good, "ap-south": forked},
+            2,
+            "three regions, of which the third forked",
+            "all regions count, not the first two",
+        ),
         ({"us-east": good, "eu-west": []}, 0, "a region without any entry", "no entry is in all regions"),
-    ]  # fmt: skip
+    ]
     for chains, expected, given, because in cases:
         expect(last_common({name: list(rows) for name, rows in chains.items()}), expected, given, because)
     return "Up to that entry, all regions hold the same chain. A region that is behind catches up, but a fork stays."

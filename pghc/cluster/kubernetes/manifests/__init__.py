@@ -12,16 +12,13 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import re
-import sys
-from argparse import ArgumentParser, FileType
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Literal, get_args
+from typing import Any, Literal
 
 from pghc.cluster.kubernetes import output
 from pghc.cluster.kubernetes.gateways import (
@@ -43,8 +40,8 @@ from pghc.cluster.settings import (
     zoo_cfg,
     zookeeper_ids,
 )
-from pghc.cluster.topologies import load, parse
-from pghc.errors import BadInput, PghcError
+from pghc.cluster.topologies import parse
+from pghc.errors import BadInput
 from pghc.topology import Address, Node, Region, Topology
 
 #: All regions on this machine; one real cluster with all regions; a real cluster for each region.
@@ -393,99 +390,3 @@ def cut(topology: Topology, regions: int | None, replicas: int | None) -> Topolo
     names = {region.name for region in kept}
     delays = {pair: delay for pair, delay in topology.delays_ms.items() if set(pair) <= names}
     return parse(Topology(kept, delays).to_dict(), "the topology asked for")
-
-
-def _gateway(text: str) -> tuple[str, str]:
-    region, sign, address = text.partition("=")
-    if not sign or not re.fullmatch(r"[\w.-]+:\d+", address):
-        raise ValueError(text)
-    return region, address
-
-
-def _items(text: str) -> list[Json]:
-    """The objects of several lists, one JSON document after the other."""
-    items: list[Json] = []
-    while text := text.lstrip():
-        found, end = json.JSONDecoder().raw_decode(text)
-        items += found["items"]
-        text = text[end:]
-    return items
-
-
-def main() -> None:
-    """Print what ``cluster/up.sh`` needs. All commands except ``topology`` read a topology, as JSON, from FILE."""
-    parser = ArgumentParser(prog="python -m pghc.cluster.kubernetes.manifests", description=main.__doc__)
-    commands = parser.add_subparsers(dest="command", required=True)
-    command = commands.add_parser("topology", help="the topology asked for, as JSON")
-    command.add_argument("--file")
-    command.add_argument("--regions", type=int)
-    command.add_argument("--replicas", type=int)
-    for name, what in (
-        ("config", "kind's configuration"),
-        ("once", "what is created once, a line per region: Secrets with new passwords, and the name of the primary"),
-        ("names", "the regions"),
-        ("write", "a kustomization, as files"),
-    ):
-        command = commands.add_parser(name, help=what)
-        command.add_argument("topology", metavar="FILE", type=Path)
-        if name == "config":
-            command.add_argument("--name", required=True)
-        if name == "once":
-            existing = "outputs of `kubectl get secrets,configmaps,services -o json`: leave out what exists there"
-            command.add_argument("--existing", type=FileType(), metavar="FILE", help=existing)
-            command.add_argument("--new", action="store_true", help="no server exists yet")
-            command.add_argument("--prefix", default="", help="of the namespaces, as given to `write`")
-            command.add_argument("--certificate", action="store_true", help="one for the gateways, too")
-        if name == "write":
-            command.add_argument("--overlay", choices=get_args(Overlay), default="kind")
-            command.add_argument("--images", nargs=3, required=True, metavar=("POSTGRES", "ZOOKEEPER", "PGHC"))
-            command.add_argument("--manifests", type=Path, required=True)
-            command.add_argument("--prefix", default="", help="for the names of the namespaces (not for kind)")
-            command.add_argument(
-                "--gateway",
-                type=_gateway,
-                action="append",
-                default=[],
-                metavar="REGION=HOST:PORT",
-                help="where the gateway of a region is reached from the other regions' clusters",
-            )
-            command.add_argument("target", type=Path)
-    given = parser.parse_args()
-    try:
-        if given.command == "topology":
-            sys.stdout.write(json.dumps(cut(load(given.file), given.regions, given.replicas).to_dict()) + "\n")
-            return
-        topology = parse(json.loads(given.topology.read_text()), str(given.topology))
-        match given.command:
-            case "config":
-                from pghc.cluster.local.deployment import PORTS as LOCAL
-                from pghc.cluster.local.deployment import is_free
-
-                free = filter(is_free, random.sample(LOCAL, len(LOCAL)))
-                sys.stdout.write(json.dumps(kind_config(topology, given.name, free), indent=2))
-            case "names":
-                sys.stdout.write("\n".join(topology.names) + "\n")
-            case "once":
-                from pghc.cluster.kubernetes import once
-
-                there = _items(given.existing.read()) if given.existing else []
-                there = [each for each in there if each["metadata"]["namespace"].startswith(given.prefix)]
-                for each in there:
-                    each["metadata"]["namespace"] = each["metadata"]["namespace"].removeprefix(given.prefix)
-                missing = once.missing_secrets(topology, there) + once.missing_states(topology, there, new=given.new)
-                if given.certificate:
-                    missing += once.missing_certificates(topology, there)
-                for each in missing:
-                    each["metadata"]["namespace"] = given.prefix + each["metadata"]["namespace"]
-                for region in dict.fromkeys(each["metadata"]["namespace"] for each in missing):
-                    its = [each for each in missing if each["metadata"]["namespace"] == region]
-                    sys.stdout.write(f"{region} {json.dumps({'apiVersion': 'v1', 'kind': 'List', 'items': its})}\n")
-            case "write":
-                images, gateways = Images(*given.images), dict(given.gateway)
-                write(topology, given.overlay, images, given.manifests, given.target, given.prefix, gateways)
-    except PghcError as error:
-        sys.exit(f"error: {error}")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,0 +1,137 @@
+"""Prints or writes what ``cluster/up.sh`` and ``cluster/roll.sh`` need of a topology."""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+import sys
+from argparse import ArgumentParser, FileType, Namespace
+from collections.abc import Iterator
+from pathlib import Path
+from typing import get_args
+
+from pghc.cluster.kubernetes import once
+from pghc.cluster.kubernetes.manifests import Images, Json, Overlay, cut, kind_config, write
+from pghc.cluster.local.deployment import is_free
+from pghc.cluster.settings import PORTS
+from pghc.cluster.topologies import load, parse
+from pghc.errors import PghcError
+from pghc.topology import Topology
+
+__all__ = ["main"]
+
+
+def main() -> None:
+    """Print what ``cluster/up.sh`` needs. All commands except ``topology`` read a topology, as JSON, from FILE."""
+    given = _parser().parse_args()
+    try:
+        sys.stdout.writelines(f"{line}\n" for line in _run(given))
+    except PghcError as error:
+        sys.exit(f"error: {error}")
+
+
+def _parser() -> ArgumentParser:
+    parser = ArgumentParser(prog="python -m pghc.cluster.kubernetes.manifests", description=main.__doc__)
+    commands = parser.add_subparsers(dest="command", required=True)
+
+    def with_topology(name: str, what: str) -> ArgumentParser:
+        command = commands.add_parser(name, help=what)
+        command.add_argument("topology", metavar="FILE", type=Path)
+        return command
+
+    command = commands.add_parser("topology", help="the topology asked for, as JSON")
+    command.add_argument("--file")
+    command.add_argument("--regions", type=int)
+    command.add_argument("--replicas", type=int)
+
+    command = with_topology("config", "kind's configuration")
+    command.add_argument("--name", required=True)
+
+    command = with_topology(
+        "once", "what is created once, a line per region: Secrets with new passwords, and the name of the primary"
+    )
+    command.add_argument(
+        "--existing",
+        type=FileType(),
+        metavar="FILE",
+        help="outputs of `kubectl get secrets,configmaps,services -o json`: leave out what exists there",
+    )
+    command.add_argument("--new", action="store_true", help="no server exists yet")
+    command.add_argument("--prefix", default="", help="of the namespaces, as given to `write`")
+    command.add_argument("--certificate", action="store_true", help="one for the gateways, too")
+
+    with_topology("names", "the regions")
+
+    command = with_topology("write", "a kustomization, as files")
+    command.add_argument("--overlay", choices=get_args(Overlay), default="kind")
+    command.add_argument("--images", nargs=3, required=True, metavar=("POSTGRES", "ZOOKEEPER", "PGHC"))
+    command.add_argument("--manifests", type=Path, required=True)
+    command.add_argument("--prefix", default="", help="for the names of the namespaces (not for kind)")
+    command.add_argument(
+        "--gateway",
+        type=_gateway,
+        action="append",
+        default=[],
+        metavar="REGION=HOST:PORT",
+        help="where the gateway of a region is reached from the other regions' clusters",
+    )
+    command.add_argument("target", type=Path)
+    return parser
+
+
+def _gateway(text: str) -> tuple[str, str]:
+    region, sign, address = text.partition("=")
+    if not sign or not re.fullmatch(r"[\w.-]+:\d+", address):
+        raise ValueError(text)
+    return region, address
+
+
+def _run(given: Namespace) -> Iterator[str]:
+    """The lines that the command prints."""
+    if given.command == "topology":
+        yield json.dumps(cut(load(given.file), given.regions, given.replicas).to_dict())
+        return
+    topology = parse(json.loads(given.topology.read_text()), str(given.topology))
+    match given.command:
+        case "config":
+            free = filter(is_free, random.sample(PORTS, len(PORTS)))
+            yield json.dumps(kind_config(topology, given.name, free), indent=2)
+        case "names":
+            yield from topology.names
+        case "once":
+            yield from _missing(topology, given)
+        case "write":
+            images = Images(*given.images)
+            write(topology, given.overlay, images, given.manifests, given.target, given.prefix, dict(given.gateway))
+
+
+def _missing(topology: Topology, given: Namespace) -> Iterator[str]:
+    """For each namespace that lacks objects of `once`, a line with its name and a list of these objects."""
+    there = _items(given.existing.read()) if given.existing else []
+    there = [each for each in there if each["metadata"]["namespace"].startswith(given.prefix)]
+    for each in there:
+        each["metadata"]["namespace"] = each["metadata"]["namespace"].removeprefix(given.prefix)
+    missing = once.missing_secrets(topology, there) + once.missing_states(topology, there, new=given.new)
+    if given.certificate:
+        missing += once.missing_certificates(topology, there)
+    by_namespace: dict[str, list[Json]] = {}
+    for each in missing:
+        each["metadata"]["namespace"] = given.prefix + each["metadata"]["namespace"]
+        by_namespace.setdefault(each["metadata"]["namespace"], []).append(each)
+    for namespace, items in by_namespace.items():
+        yield f"{namespace} {json.dumps({'apiVersion': 'v1', 'kind': 'List', 'items': items})}"
+
+
+def _items(text: str) -> list[Json]:
+    """The objects of several lists, one JSON document after the other."""
+    items: list[Json] = []
+    while text := text.lstrip():
+        found, end = json.JSONDecoder().raw_decode(text)
+        items += found["items"]
+        text = text[end:]
+    return items
+
+
+if __name__ == "__main__":
+    main()
