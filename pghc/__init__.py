@@ -19,7 +19,8 @@ sys.meta_path.insert(0, OldNames())  # released programs import some names from 
 _NAMES = {
     "pghc.chain": ["ROOT", "Row", "extend", "link", "successor"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
-    "pghc.lab": ["exercises"],
+    "pghc.lab": ["checks", "exercises"],
+    "pghc.lab.answers": ["or_model", "take_home"],
     "pghc.lab.board": ["Board", "watch_chain"],
     "pghc.lab.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
     "pghc.lab.database": ["Database"],
@@ -28,8 +29,6 @@ _NAMES = {
         "SequencedWriter",
         "judge",
         "judge_pages",
-        "predict",
-        "show_source",
         "skip_what_waits",
         "time_steps",
     ],
@@ -44,6 +43,7 @@ _NAMES = {
         "spacetime",
         "times_given",
     ],
+    "pghc.lab.predictions": ["predict", "show_source"],
     "pghc.lab.seats": ["STAMP", "Seats", "Tally"],
     "pghc.lab.sessions": [
         "Clients",
@@ -79,7 +79,10 @@ if TYPE_CHECKING:
     from pghc.errors import Conflict as Conflict
     from pghc.errors import Indefinite as Indefinite
     from pghc.errors import Unavailable as Unavailable
+    from pghc.lab import checks as checks
     from pghc.lab import exercises as exercises
+    from pghc.lab.answers import or_model as or_model
+    from pghc.lab.answers import take_home as take_home
     from pghc.lab.board import Board as Board
     from pghc.lab.board import watch_chain as watch_chain
     from pghc.lab.capstone import answered as answered
@@ -91,8 +94,6 @@ if TYPE_CHECKING:
     from pghc.lab.lessons import SequencedWriter as SequencedWriter
     from pghc.lab.lessons import judge as judge
     from pghc.lab.lessons import judge_pages as judge_pages
-    from pghc.lab.lessons import predict as predict
-    from pghc.lab.lessons import show_source as show_source
     from pghc.lab.lessons import skip_what_waits as skip_what_waits
     from pghc.lab.lessons import time_steps as time_steps
     from pghc.lab.losses import OpenTransaction as OpenTransaction
@@ -105,6 +106,8 @@ if TYPE_CHECKING:
     from pghc.lab.plots import rewrites as rewrites
     from pghc.lab.plots import spacetime as spacetime
     from pghc.lab.plots import times_given as times_given
+    from pghc.lab.predictions import predict as predict
+    from pghc.lab.predictions import show_source as show_source
     from pghc.lab.seats import STAMP as STAMP
     from pghc.lab.seats import Seats as Seats
     from pghc.lab.seats import Tally as Tally

@@ -20,6 +20,8 @@ from typing import TypeVar
 
 import psutil
 import psycopg
+from kazoo.client import KazooClient
+from kazoo.exceptions import NoNodeError
 from psycopg import sql
 
 from pghc import core
@@ -34,6 +36,7 @@ __all__ = [
     "create",
     "detach_all",
     "drop",
+    "folder_path",
     "opened",
     "order_path",
     "slot",
@@ -61,6 +64,11 @@ def slot(name: str, target: str) -> str:
 def order_path(name: str) -> str:
     """Where the database's sequencer keeps its numbers in ZooKeeper."""
     return f"/{name}"
+
+
+def folder_path(name: str) -> str:
+    """The folder in ZooKeeper for the nodes that the database's user creates."""
+    return f"/{name}-nodes"
 
 
 @contextmanager
@@ -236,6 +244,25 @@ def _forget_numbers(view: View, name: str) -> None:
             sequencer = core.Sequencer(client, path)
             sequencer.forget(sequencer.last(sync=True))
             client.delete_async(path).get(timeout=PATIENCE)
+        client.sync_async("/").get(timeout=PATIENCE)  # a client of another region may have created the newest node
+        _delete_tree(client, folder_path(name))
+
+
+def _delete_tree(client: KazooClient, root: str) -> None:
+    """Delete nodes in batches, because kazoo's recursive deletion waits for a quorum once per node."""
+    deadline = time.monotonic() + PATIENCE
+    while client.exists_async(root).get(timeout=PATIENCE):  # a batch fails if a client has changed one of its nodes
+        if time.monotonic() > deadline:
+            raise ClusterError(f"a client still creates nodes in ZooKeeper's {root}", "Stop it, and try again.")
+        paths = [root]
+        for path in paths:
+            with suppress(NoNodeError):
+                paths += [f"{path}/{child}" for child in client.get_children_async(path).get(timeout=PATIENCE)]
+        while paths:
+            batch = client.transaction()
+            for _ in range(min(len(paths), 100)):
+                batch.delete(paths.pop())
+            batch.commit_async().get(timeout=PATIENCE)
 
 
 def _until_none(connection: Connection, count: str, name: str) -> None:

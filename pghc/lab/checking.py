@@ -12,9 +12,13 @@ from dataclasses import dataclass
 from functools import wraps
 from textwrap import dedent
 from types import FunctionType
-from typing import ParamSpec
+from typing import TYPE_CHECKING, ParamSpec
 
 from pghc.errors import PghcError, raised
+from pghc.lab.threads import Stuck
+
+if TYPE_CHECKING:  # most checks draw nothing, and matplotlib takes a second to import
+    from pghc.lab.plots import Plot
 
 P = ParamSpec("P")
 
@@ -22,7 +26,11 @@ UNANSWERED = "There is no answer yet: write one into the cell above, run it, and
 
 
 class Wrong(Exception):
-    """An answer to an exercise is wrong. The text says why."""
+    """An answer to an exercise is wrong. The text says why, and ``picture`` shows the run of the answer."""
+
+    def __init__(self, text: str = "", picture: Plot | None = None) -> None:
+        super().__init__(text)
+        self.picture = picture
 
 
 @dataclass(frozen=True)
@@ -31,28 +39,33 @@ class Result:
 
     passed: bool | None
     text: str
+    picture: Plot | None = None
 
     @property
     def colour(self) -> str:
         return {True: "green", False: "red", None: "grey"}[self.passed]
 
     def __repr__(self) -> str:
-        return f"{self.colour.upper()}: {self.text}"
+        figure = f"\nYour run: {self.picture.alt}" if self.picture else ""
+        return f"{self.colour.upper()}: {self.text}{figure}"
 
     def _repr_html_(self) -> str:
         ink = {True: "#009E73", False: "#D55E00", None: "#8C8C8C"}[self.passed]
         mark = {True: "✓ green", False: "✗ red", None: "– not answered yet"}[self.passed]
+        picture = f"<br>{self.picture.html()}" if self.picture else ""
         return (
             f'<div style="border-left: 6px solid {ink}; padding: 4px 12px"><b style="color: {ink}">{mark}</b><br>'
-            f"{html.escape(self.text)}</div>"
+            f"{html.escape(self.text)}{picture}</div>"
         )
 
 
 def unwritten(answer: object) -> bool:
-    """Is this a function whose body is `...` or `pass`, or that ends with NotImplementedError?
+    """Is this the text `...`, or a function whose body is `...` or `pass` or ends with NotImplementedError?
 
     This reads the source, because ``return None`` and `pass` compile to the same code.
     """
+    if isinstance(answer, str):
+        return answer.strip() in ("", "...")
     if not isinstance(answer, FunctionType):
         return False
     try:
@@ -93,7 +106,9 @@ def _attempt(examine: Callable[[], str]) -> Result:
     except NotImplementedError:
         return Result(None, UNANSWERED)
     except Wrong as wrong:
-        return Result(False, str(wrong))
+        return Result(False, str(wrong), wrong.picture)
+    except Stuck as stuck:
+        return Result(False, f"Your answer never ends: {stuck}")
     except PghcError as error:  # of the cluster: a run counts those of the answer
         return Result(False, f"Your answer could not be judged. {error}")
     except Exception as error:  # raised by the answer itself

@@ -20,6 +20,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, NamedTuple, Self
 
 import psycopg
+from kazoo.client import KazooClient
 from psycopg import sql
 
 from pghc.cluster import Backend, arrival, databases
@@ -27,11 +28,16 @@ from pghc.cluster.arrival import Arrival
 from pghc.cluster.failover.servers import Connection
 from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
+from pghc.lab import tracing
+from pghc.lab.writes import Message
 from pghc.store import complete
 from pghc.topology import Pair, View
 from pghc.zookeeper import connect as connect_to_zookeeper
+from pghc.zookeeper import create_if_missing
 
 __all__ = ["Arrival", "Database", "Difference"]
+
+ZOOKEEPER_SECONDS = 20.0
 
 
 class Difference(NamedTuple):
@@ -52,6 +58,7 @@ class Database:
         self._backend = backend
         self._connections: dict[str, Connection] = {}
         self._sequencers: dict[str, Sequencer] = {}
+        self._zookeepers: dict[str, KazooClient] = {}
         self._resources = ExitStack()
         self._holds: Counter[Pair] = Counter()  # how many blocks hold each link
         self._closed = False
@@ -97,6 +104,26 @@ class Database:
             )
         return complete(view.conninfo(node) | {"dbname": self.name})
 
+    def zookeeper(self, region: str) -> KazooClient:
+        """A started kazoo client in ``region``, which the database keeps. Its "/" is this database's own folder."""
+        if region not in self._zookeepers:
+            client = connect_to_zookeeper(self._view(region))
+            self._resources.callback(client.end)
+            create_if_missing(client, databases.folder_path(self.name), b"", ZOOKEEPER_SECONDS)
+            client.chroot = databases.folder_path(self.name)
+            self._zookeepers[region] = client
+        return self._zookeepers[region]
+
+    def zookeeper_options(self, region: str) -> dict[str, Any]:
+        """The arguments of ``KazooClient`` for a client like that of `zookeeper`, which you start and stop."""
+        kept = self.zookeeper(region)
+        return {
+            "hosts": self._view(region).zookeeper_hosts + kept.chroot,
+            "randomize_hosts": False,  # the region's own server is the first
+            "auth_data": list(kept.auth_data),
+            "default_acl": kept.default_acl,
+        }
+
     def writer(self, region: str, **limits: float) -> Writer:
         """A `pghc.core.Writer` for clients in ``region``. Its node_id is the region's name. ``limits``: its seconds."""
         if region not in self._sequencers:
@@ -140,6 +167,17 @@ class Database:
             for region, connection in primaries.items():
                 self._release(connection, region)
             return arrival.wait(self.name, primaries, timeout)
+
+    def trace(self, table: str) -> None:
+        """Record from now on when each primary inserts a row into ``table``. See `writes`."""
+        for region in self.regions:
+            with self.connect(region) as connection:
+                tracing.trace(connection, table)
+
+    def writes(self, table: str) -> list[Message]:
+        """When each row of a traced table was written, and when it arrived in the other regions. Call `settle` first."""
+        with self._primaries() as primaries:
+            return tracing.writes(primaries, table)
 
     def conflicts(self) -> dict[str, int]:
         """The conflicts that Postgres 18 has counted in all regions, such as ``{"confl_update_missing": 1}``.
@@ -224,7 +262,7 @@ class Database:
 def _rows(connection: Connection) -> list[tuple[tuple[str, str], dict[str, Any]]]:
     """All rows of one snapshot. The key of each is its table and its text, which every type has."""
     tables = """select oid::regclass::text from pg_class join pg_stat_user_tables on relid = oid
-                where relkind = 'r' and relpersistence <> 't'"""
+                where relkind = 'r' and relpersistence <> 't' and relid::regclass::text <> 'pghc.arrival'"""
     rows = []
     with connection.transaction():
         connection.execute("set transaction isolation level repeatable read")

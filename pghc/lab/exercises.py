@@ -15,6 +15,7 @@ from pghc.cluster import Backend
 from pghc.errors import BadInput, Conflict, Indefinite, PghcError, Unavailable, raised
 from pghc.lab.capstone import answered, judge_writer
 from pghc.lab.checking import Wrong, checker, expect, unwritten
+from pghc.lab.checks import causality, consensus
 from pghc.lab.judging import OwnAppend, Region, SequencedWriter, Takes, judge
 from pghc.topology import View
 from pghc.verify.clocks import join, precedes
@@ -23,6 +24,9 @@ from pghc.writers import Writer
 
 Comment = dict[str, str | None]
 
+
+lesson03 = causality.visible
+lesson05 = consensus.may_continue
 
 Document = dict[str, object]
 
@@ -96,36 +100,6 @@ def lesson02(to_delete: Callable[[Tables, dict[str, str]], Mapping[str, set[str]
 
 
 @checker
-def lesson03(visible: Callable[[list[Comment]], list[str]]) -> str:
-    """`visible` gives the ids of the comments that may be shown, none before the one that it answers."""
-    thread: list[tuple[str, str | None]] = [("c", None), ("r", "c"), ("rr", "r"), ("x", None)]
-    for size in range(len(thread) + 1):
-        for arrived in permutations(thread, size):
-            given: list[Comment] = [{"id": name, "reply_to": parent} for name, parent in arrived]
-            shown: object = visible([dict(comment) for comment in given])
-            names = [name for name, _ in arrived]
-            if not isinstance(shown, list) or not all(isinstance(each, str) for each in shown):
-                raise Wrong(f"Return a list of ids, not {shown!r}.")
-            for name, parent in thread:
-                whole, at = True, parent
-                while at:
-                    whole, at = whole and at in names, dict(thread)[at]
-                order = ", ".join(f"{n} (answers {p})" if p else n for n, p in arrived)
-                told = f"comments arrive in the order {order}" if order else "nothing arrived"
-                if name in names and whole and name not in shown:
-                    raise Wrong(f"When {told}, you hide {name}, but everything that it answers has arrived.")
-                if name in shown and name not in names:
-                    raise Wrong(f"When {told}, you show {name}, which has not arrived.")
-                if name in shown and not whole:
-                    raise Wrong(f"When {told}, you show {name}, but not everything that it answers, directly or not.")
-                if name in shown and parent in shown and shown.index(name) < shown.index(parent):
-                    raise Wrong(f"When {told}, you show {name} above {parent}, which it answers.")
-            if len(set(shown)) != len(shown):
-                raise Wrong(f"You show a comment twice: {shown!r}.")
-    return "In whatever order comments arrive, your page never shows an answer without everything that it answers."
-
-
-@checker
 def lesson04(first_anomaly: Callable[[list[Row]], int | None]) -> str:
     """`first_anomaly` gives the zk_id of the first wrong entry, None for a valid chain. Released lessons use this."""
     nodes = ["us-east-primary", "eu-west-primary", "ap-south-primary", "us-east-primary", "eu-west-primary"]
@@ -172,30 +146,6 @@ def naive(backend: Backend, append: Callable[[Region, str], Row]) -> str:
     if not verdict.valid:
         raise Wrong(f"In {region} the checker says: {verdict}")
     return f"Your writer appended {counts['ok']} entries in {region}, and the chain is valid. It was the only writer."
-
-
-@checker
-def lesson05(may_go_on: Callable[[list[list[str]], int], list[str] | None]) -> str:
-    """`may_go_on` gives the group that is a majority of all servers, or None."""
-    cases: list[tuple[list[list[str]], int, list[str] | None, str]] = [
-        ([["a", "b", "c"]], 3, ["a", "b", "c"], "all servers are a majority"),
-        ([["a"], ["b", "c"]], 3, ["b", "c"], "two of three are a majority"),
-        ([["a"], ["b"], ["c"]], 3, None, "no server alone is a majority of three"),
-        ([["b"]], 3, None, "the other two have failed, but a quorum is counted among all three"),
-        ([["a", "b"], ["c", "d"]], 4, None, "two of four are only half, and both halves would decide"),
-        ([["a", "b"], ["c"]], 5, None, "a majority of five is three, and the largest group has two"),
-        ([["a", "b"], ["c", "d", "e"]], 5, ["c", "d", "e"], "three of five are a majority"),
-        ([["a"]], 1, ["a"], "one of one is a majority"),
-        ([], 3, None, "no server is left"),
-    ]
-    for groups, total, expected, because in cases:
-        found: object = may_go_on([list(group) for group in groups], total)
-        answer = sorted(found) if found and isinstance(found, list | tuple | set) else found or None
-        expect(answer, expected, f"groups {groups} of {total} servers", because)
-    return (
-        "At most one group may continue, whatever happens to the network. That is one half of consensus. "
-        "The other half is to refuse old leaders and to keep their decisions."
-    )
 
 
 @checker

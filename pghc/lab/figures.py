@@ -9,7 +9,11 @@ from pghc.cluster import Backend
 from pghc.errors import BadInput
 from pghc.faults.schedule import Event as Fault
 from pghc.lab import plots, timeline
+from pghc.lab.database import Database
+from pghc.lab.election import Observation
 from pghc.lab.plots import Message, Plot
+from pghc.lab.plots.sequence import sequence
+from pghc.lab.race import Race
 from pghc.topology import Topology, View
 from pghc.verify.checker import Anomaly
 from pghc.verify.history import Final
@@ -51,6 +55,9 @@ class Figures:
         """
         anomaly = next(iter(run.verdict.anomalies), None)
         first = first or (max(1, anomaly.zk_id - entries + 2) if anomaly else 1)
+        if isinstance(run, Race):
+            messages = [each for each in run.writes if first <= int(each.label.split()[0]) < first + entries]
+            return plots.spacetime(self._topology.names, messages, *self._offending(anomaly, messages))
         messages = timeline.writes(list(self._views.values()), first, first + entries - 1)
         chains = final_chains(run)
         known = {row for rows in chains.values() for row in rows}
@@ -61,6 +68,15 @@ class Figures:
             messages, ends = plots.shown(messages), "the region has this entry and all earlier ones"
         labels, heading = self._offending(anomaly, messages)
         return plots.spacetime(self._topology.names, messages, labels, heading, ends)
+
+    def arrivals(self, db: Database, table: str) -> Plot:
+        """When the rows of a traced table were written, and when they arrived in the other regions."""
+        db.settle()
+        return plots.spacetime(self._topology.names, db.writes(table))
+
+    def sequence(self, seen: Observation, fault: str) -> Plot:
+        """The numbers and the leaders that `Lab.observe` has seen. ``fault``: its name in the figure."""
+        return sequence(self._topology.names, seen, fault)
 
     def comeback(self, region: str, written: Sequence[Message], lost: float) -> Plot:
         """When the entries that a lost primary of ``region`` had came back to its successor.
@@ -77,7 +93,7 @@ class Figures:
         rows = [row for chain in final_chains(run).values() for row in chain]
         anomaly = next(iter(run.verdict.anomalies), None)
         first = first or (max(1, anomaly.zk_id - 2) if anomaly else 1)
-        nodes = [region.primary for region in self._topology.regions]
+        nodes = [region.name if isinstance(run, Race) else region.primary for region in self._topology.regions]
         return plots.fork_tree(rows, first, first + entries - 1, nodes)
 
     def lag(self, lag: timeline.Lag, *faults: tuple[float, float, str]) -> Plot:
@@ -143,6 +159,7 @@ class Figures:
         if anomaly is None:
             return [], "" if plots.inversions(messages) else "Each writer had all earlier entries when it wrote"
         origin = {node.name: node.region for node in self._topology.nodes}
+        origin |= {name: name for name in self._topology.names}  # the node_ids of a race
         at = {message.label: message for message in messages}
         rows = [row for row in dict.fromkeys(anomaly.rows) if row.node_id in origin]
         names = [f"{row.zk_id}" if f"{row.zk_id}" in at else f"{row.zk_id} {origin[row.node_id]}" for row in rows]

@@ -14,9 +14,9 @@ from __future__ import annotations
 import logging
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
@@ -33,8 +33,9 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.errors import NotRunning, PghcError, Unavailable
 from pghc.faults.injection import Faults
-from pghc.lab import losses, timeline
+from pghc.lab import election, losses, timeline
 from pghc.lab.database import Database
+from pghc.lab.race import Race, race
 from pghc.lab.writes import Message
 from pghc.store import Primary, Reader
 from pghc.topology import Topology, View
@@ -54,6 +55,9 @@ if TYPE_CHECKING:  # a lesson's first cell needs no figures, and they take half 
 
 #: Seconds: for an answer of an API node; until an API node has reconnected to its servers.
 ANSWER, READY = 30.0, 20.0
+
+#: The databases that this program has opened, whichever `Lab` opened them: a first cell makes a new one.
+_databases: list[Database] = []
 
 
 class Lab:
@@ -85,6 +89,14 @@ class Lab:
         """Stop the cluster if this program started it by `attach`."""
         if self._owner:
             self.backend.down()
+
+    def reset(self) -> None:
+        """Start over: repair all servers and links, begin an empty chain, and drop this program's own databases."""
+        self.begin_chain()
+        election.restore_leader(self.backend)
+        while _databases:
+            with suppress(PghcError):  # its cluster is gone, or the next database drops the rest
+                _databases.pop().close()
 
     @property
     def faults(self) -> Faults:
@@ -205,7 +217,27 @@ class Lab:
 
         Use it in a ``with`` block, whose end drops it. Raises `BadInput`, `ClusterError`.
         """
-        return Database(self.backend, schema)
+        _databases.append(Database(self.backend, schema))
+        return _databases[-1]
+
+    def race(
+        self, db: Database, append: Callable[[str], int], *, seconds: float = 2.0, regions: Sequence[str] = ()
+    ) -> Race:
+        """Call your ``append(region)`` again and again, in all regions at once or in the given ones.
+
+        It must add an entry to the empty chain of ``db``, with the region as its node_id, and return the zk_id. After a
+        time-out or a lost connection it is called again. Its other errors are raised here.
+        """
+        return race(db, append, seconds, [self.topology.region(name).name for name in regions or self.regions])
+
+    def observe(
+        self, take: Callable[[str], int], *faults: AbstractContextManager[object], seconds: float = 3.0
+    ) -> election.Observation:
+        """Call your ``take(region)`` for numbers again and again in all regions, before, during and after ``faults``.
+
+        The faults last a little more than ``seconds``, or until some region gets numbers again.
+        """
+        return election.observe(self.backend, take, faults, seconds)
 
     # Losing servers
 

@@ -6,12 +6,18 @@ import html
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from numbers import Real
 from textwrap import dedent
 
 import pandas as pd
 from IPython.display import Code
+from ipywidgets import HTML, RadioButtons, Text, VBox
 
 from pghc.verify.verdict import Verdict
+
+#: The share of a measured number by which a right prediction may differ from it.
+TOLERANCE = 0.15
+WIDGET = "application/vnd.jupyter.widget-view+json"
 
 #: In the words of the lessons' choices, what a verdict names first. None stands for a valid one.
 FINDINGS: Mapping[str | None, Sequence[str]] = {
@@ -44,7 +50,7 @@ class Outcome:
         return f"<p><b>{html.escape(self.question)}</b></p><table>{body}</table>"
 
 
-@dataclass(frozen=True)
+@dataclass
 class Prediction:
     """A reader's answer before the experiment, made by `predict`."""
 
@@ -52,10 +58,8 @@ class Prediction:
     choices: tuple[str, ...]
     answer: object
 
-    _HOW = "Put your answer in place of None and run this cell again."
-
     def compare(self, actual: object) -> Outcome:
-        """The prediction beside the result. Numbers within a factor of 1.5 count as right.
+        """The prediction beside the result. A number that is off by `TOLERANCE` or less counts as right.
 
         A result may also be a verdict, the column of a table, or the list of numbers that a sequencer gave.
         """
@@ -68,11 +72,10 @@ class Prediction:
             actual = _rules_kept(actual)
         if self.answer is None:
             return Outcome(self.question, None, actual, None, "")
-        if isinstance(actual, int | float) and isinstance(self.answer, int | float) and not isinstance(actual, bool):
-            low, high = sorted((abs(float(self.answer)), abs(float(actual))))
-            factor = high / low if low else float("inf") if high else 1.0
-            right = factor <= 1.5
-            remark = "Close enough." if right else f"Off by a factor of {factor:.1f}."
+        if isinstance(actual, Real) and not isinstance(actual, bool) and (guess := _number(self.answer)) is not None:
+            error = guess - float(actual)
+            right = abs(error) <= TOLERANCE * abs(float(actual))
+            remark = "Close enough." if right else f"That is {abs(error):,.4g} too {'high' if error > 0 else 'low'}."
             return Outcome(self.question, self.answer, actual, right, remark)
         right = self.answer == actual
         return Outcome(self.question, self.answer, actual, right, "As predicted." if right else "Read on to see why.")
@@ -87,12 +90,34 @@ class Prediction:
         if self.answer is not None:
             return f"{self.question} Your prediction: {self.answer}"
         options = f" Choose one of: {', '.join(map(repr, self.choices))}." if self.choices else ""
-        return f"{self.question}{options} {self._HOW}"
+        return f"{self.question}{options}"
 
     def _repr_html_(self) -> str:
-        choices = "".join(f"<li><code>{html.escape(repr(choice))}</code></li>" for choice in self.choices)
-        said = self._HOW if self.answer is None else f"Your prediction: <b>{html.escape(str(self.answer))}</b>"
-        return f"<p><b>{html.escape(self.question)}</b></p><ul>{choices}</ul><p>{said}</p>"
+        choices = "".join(f"<li>{html.escape(choice)}</li>" for choice in self.choices)
+        said = "" if self.answer is None else f"<p>Your prediction: <b>{html.escape(str(self.answer))}</b></p>"
+        return f"<p><b>{html.escape(self.question)}</b></p><ul>{choices}</ul>{said}"
+
+    def _repr_mimebundle_(self, **_: object) -> dict[str, object]:
+        """In a running notebook: a button for each choice, or a field for a number."""
+        if self.answer is not None:
+            return {}
+        field = Text(placeholder="your number")
+        if self.choices:
+            field = RadioButtons(options=self.choices, index=None, layout={"width": "max-content"})
+        field.observe(self._answered, "value")
+        form = VBox([HTML(f"<b>{html.escape(self.question)}</b>"), field])
+        return {WIDGET: {"version_major": 2, "version_minor": 0, "model_id": form.model_id}}
+
+    def _answered(self, change: Mapping[str, str]) -> None:
+        self.answer = change["new"] or None
+
+
+def _number(answer: object) -> float | None:
+    """The answer as a number, also if it was typed as text."""
+    try:
+        return float(str(answer))
+    except ValueError:
+        return None
 
 
 def _rules_kept(given: Sequence[int]) -> str:
@@ -103,7 +128,7 @@ def _rules_kept(given: Sequence[int]) -> str:
 
 
 def predict(question: str, choices: Sequence[str] = (), answer: object = None) -> Prediction:
-    """Answer a question before the experiment. The lesson also works without an answer (None).
+    """A question that the reader answers before the experiment, by a click or by ``answer``. It may stay unanswered.
 
     Raises ValueError unless the answer is one of the ``choices``.
     """

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Iterable, Sequence
+from html import escape
 from io import BytesIO
 from textwrap import fill
 from typing import Any
@@ -33,10 +34,16 @@ class Plot(Figure):
         return self
 
     def _repr_mimebundle_(self, **_: Any) -> tuple[dict[str, str], dict[str, dict[str, str]]]:
+        return {"image/png": self._png(), "text/plain": self.alt}, {"image/png": {"alt": self.alt}}
+
+    def html(self) -> str:
+        """The figure as an image inside other output."""
+        return f'<img src="data:image/png;base64,{self._png()}" alt="{escape(self.alt)}" style="max-width: 100%">'
+
+    def _png(self) -> str:
         buffer = BytesIO()
         self.savefig(buffer, format="png", dpi=100, metadata={"Software": None})
-        bundle = {"image/png": b64encode(buffer.getvalue()).decode(), "text/plain": self.alt}
-        return bundle, {"image/png": {"alt": self.alt}}
+        return b64encode(buffer.getvalue()).decode()
 
 
 def bare(axes: Axes, *, left: bool = False) -> None:

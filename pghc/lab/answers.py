@@ -1,0 +1,118 @@
+"""A reader's answers after their check: the model solution in place of a missing one, and a file to take home."""
+
+from __future__ import annotations
+
+import dis
+import inspect
+import sys
+from collections.abc import Callable
+from itertools import count
+from pathlib import Path
+from textwrap import dedent
+from types import CodeType, FunctionType, ModuleType
+from typing import Any, TypeVar, cast
+
+from IPython.display import Code
+
+from pghc.errors import BadInput
+from pghc.lab.checking import unwritten
+
+__all__ = ["or_model", "take_home"]
+
+T = TypeVar("T")
+
+#: The model solutions in a built package (see setup.py), and in a checkout.
+_SOLUTIONS = [Path(__file__).parents[up] / "notebooks/solutions" for up in (1, 2)]
+
+
+def or_model(answer: T, exercise: str) -> T:
+    """The reader's ``answer``. While it is unwritten, the model solution of ``exercise``, such as "04-wait"."""
+    if not unwritten(answer):
+        return answer
+    files = [file for folder in _SOLUTIONS if (file := folder / f"{exercise}.py").exists()]
+    if not files:
+        raise BadInput(f"there is no model solution {exercise}", "Write your own answer.")
+    names: dict[str, Any] = {"__name__": "__main__"}
+    exec(compile(files[0].read_text(), files[0], "exec"), names)  # noqa: S102 (a file of this package)
+    sys.stdout.write("You have not answered yet, so the lesson continues with the model solution.\n")
+    return cast(T, names[answer.__name__] if isinstance(answer, FunctionType) else [*names.values()][-1])
+
+
+def take_home(file: str, *functions: Callable[..., object], **constants: str) -> Code:
+    """Save functions of this notebook in a Python file, with all that they use. Returns the text of the file.
+
+    A different file of that name is kept, and the new one gets a number.
+    """
+    module = _Module()
+    for name, value in constants.items():
+        module.add(name, value)
+    for function in functions:
+        module.add(function.__name__, function)
+    text = module.text()
+    path = Path(file)
+    numbers = count(2)
+    while path.exists() and path.read_bytes() != text.encode():
+        path = Path(file).with_stem(f"{Path(file).stem}{next(numbers)}")
+    path.write_text(text, encoding="utf-8")
+    sys.stdout.write(f"Saved as {path}, beside this notebook.\n")
+    return Code(text, language="python")
+
+
+class _Module:
+    """The source of a module that is put together from a notebook's objects."""
+
+    def __init__(self) -> None:
+        self._names: set[str] = set()
+        self._imports: list[str] = []
+        self._definitions: list[str] = []
+
+    def add(self, name: str, value: Any) -> None:
+        if name in self._names:
+            return
+        self._names.add(name)
+        if isinstance(value, ModuleType):
+            self._imports.append(f"import {value.__name__}{_alias(value.__name__, name)}")
+        elif isinstance(value, str) and "\n" in value and '"' not in value and "\\" not in value:
+            self._definitions.append(f'{name} = """{value}"""\n')
+        elif isinstance(value, str | bytes | int | float | None):
+            self._definitions.append(f"{name} = {value!r}\n")
+        elif isinstance(value, FunctionType) and value.__module__ == "__main__":
+            self._add_function(inspect.unwrap(value))
+        elif home := _home(name, value):
+            self._imports.append(f"from {home} import {name}")
+        else:
+            what = f"your functions use {name}, which exists only in this notebook; no file was written"
+            raise BadInput(what, f"Pass {name} to them as an argument.")
+
+    def _add_function(self, function: FunctionType) -> None:
+        source = dedent(inspect.getsource(function))
+        for name in _global_names(source):
+            if name in function.__globals__:
+                self.add(name, function.__globals__[name])
+        self._definitions.append(source)
+
+    def text(self) -> str:
+        imports = sorted(self._imports, key=lambda line: (line.startswith("from"), line))
+        return "\n\n".join(["\n".join(imports) + "\n", *self._definitions])
+
+
+def _global_names(source: str) -> list[str]:
+    """The global names that a function reads, also in its decorators, its defaults and its inner functions."""
+    names: list[str] = []
+    codes = [compile(source, "<your function>", "exec")]
+    for code in codes:
+        names += [each.argval for each in dis.get_instructions(code) if each.opname in ("LOAD_GLOBAL", "LOAD_NAME")]
+        codes += [each for each in code.co_consts if isinstance(each, CodeType)]
+    return names
+
+
+def _home(name: str, value: object) -> str | None:
+    """A public module from which ``value`` can be imported as ``name``. Its own may be private, like that of md5."""
+    for module in [getattr(value, "__module__", None) or "_", *sorted(sys.modules, key=len)]:
+        if not module.startswith("_") and getattr(sys.modules.get(module), "__dict__", {}).get(name) is value:
+            return module
+    return None
+
+
+def _alias(module: str, name: str) -> str:
+    return "" if module == name else f" as {name}"

@@ -1,0 +1,142 @@
+"""The checks of lesson 04."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from functools import partial
+
+import psycopg
+from kazoo.client import KazooClient
+
+from pghc.chain import ROOT, Row, extend, link
+from pghc.cluster.failover.servers import Connection
+from pghc.lab.checking import Wrong, checker
+from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, append_in_turn
+from pghc.lab.database import Database
+from pghc.lab.lab import Lab
+from pghc.lab.plots import fork_tree
+from pghc.lab.race import chain_of
+from pghc.lab.threads import in_thread, in_threads
+
+__all__ = ["may_deliver", "numbered_append", "wait_for"]
+
+Wait = Callable[[Connection, int, float], str]
+
+#: An entry that is late arrives after this time. It is longer than a fixed pause that a reader would try.
+LATE_SECONDS = 2.5
+#: The time-out for an entry that never arrives, and how much later a busy machine may report it.
+TIMEOUT_SECONDS = 1.0
+SLACK_SECONDS = 5.0
+
+_INSERT = "insert into chain values (%s, %s, %s)"
+
+
+@checker
+def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], int]) -> str:
+    """`answer` continues the chain with numbers from ZooKeeper."""
+    with lab.database(CHAIN) as db:
+        clients = {region: db.zookeeper(region) for region in lab.regions}
+        append_in_turn(db, lambda region: answer(db[region], clients[region], region), lab.regions)
+        if not clients[lab.regions[-1]].get_children("/"):
+            raise Wrong("Your chain is right, but its numbers are not from ZooKeeper. Call take_number(zk).")
+    return "While the regions take turns, your writer makes a valid chain with ZooKeeper's numbers."
+
+
+@checker
+def wait_for(lab: Lab, answer: Wait) -> str:
+    """`answer` returns the hash of exactly that entry as soon as it is there, and else raises `TimeoutError`."""
+    far = lab.regions[0]
+    here = lab.regions[-1]
+    chain = list(extend(None, [far, far, far, here]))
+    with lab.database(CHAIN) as db:
+        _present(db, here, answer, 0, ROOT, "an empty chain")
+        db[far].cursor().executemany(_INSERT, chain[:2])
+        db.settle()
+        _present(db, here, answer, 0, ROOT, "entries 1 and 2")
+        _present(db, here, answer, 2, chain[1].hash, "entries 1 and 2")
+        _present(db, here, answer, 1, chain[0].hash, "entries 1 and 2")
+        with db.hold(far, here):
+            db[far].execute(_INSERT, chain[2])
+            _never_arrives(db, here, answer)
+            db[here].execute(_INSERT, chain[3])
+            waiting = in_thread(partial(answer, db.connect(here), 3, ANSWER_SECONDS))
+            if wait([waiting], timeout=LATE_SECONDS).done:
+                what = f"{here} had the entries 1, 2 and 4, and you were to wait {ANSWER_SECONDS:g} s for entry 3"
+                raise Wrong(f"{what}. But you {_ending(waiting)} before it arrived. Wait for exactly that entry.")
+        db.settle()
+        if not wait([waiting], timeout=SLACK_SECONDS).done:
+            raise Wrong(f"Entry 3 arrived late, and {SLACK_SECONDS:g} s later you still waited. Look again more often.")
+        if waiting.exception() or waiting.result() != chain[2].hash:
+            raise Wrong(f"Entry 3 arrived late with the hash {chain[2].hash}, and you {_ending(waiting)}.")
+    return "You wait for exactly that entry, and you give up with an error if it does not come."
+
+
+def _present(db: Database, region: str, answer: Wait, number: int, expected: str, there: str) -> None:
+    asked = f"With {there}, wait_for(connection, {number}, {TIMEOUT_SECONDS:g})"
+    try:
+        found = in_threads({region: partial(answer, db[region], number, TIMEOUT_SECONDS)}, ANSWER_SECONDS)[region]
+    except TimeoutError as error:
+        raise Wrong(f"{asked} timed out. It has nothing to wait for, and must return {expected!r}.") from error
+    if found != expected:
+        raise Wrong(f"{asked} returned {found!r}. It must return {expected!r}.")
+
+
+def _never_arrives(db: Database, region: str, answer: Wait) -> None:
+    """Append entry 4 with the reader's wait while entry 3 is held on its link."""
+    what = f"A cut link kept entry 3 from {region}, and the writer of entry 4 had a time-out of {TIMEOUT_SECONDS:g} s"
+    began = time.monotonic()
+    waiting = in_thread(partial(answer, db[region], 3, TIMEOUT_SECONDS))
+    if not wait([waiting], timeout=TIMEOUT_SECONDS + SLACK_SECONDS).done:
+        raise Wrong(f"{what}. After {TIMEOUT_SECONDS + SLACK_SECONDS:g} s you still waited. Raise TimeoutError.")
+    if isinstance(waiting.exception(), TimeoutError):
+        if (waited := time.monotonic() - began) < 0.8 * TIMEOUT_SECONDS:
+            raise Wrong(f"{what}. You gave up after only {waited:.1f} s.")
+        return
+    if waiting.exception():
+        raise Wrong(f"{what}. You {_ending(waiting)}. Raise TimeoutError.")
+    db[region].execute(_INSERT, Row(4, region, link(4, region, waiting.result() or ROOT)))
+    rows = {row for each in db.regions for row in chain_of(db, each)}
+    raise Wrong(
+        f"{what}. You {_ending(waiting)}, so the writer continued and broke the chain. Raise TimeoutError instead.",
+        fork_tree(rows, nodes=db.regions),
+    )
+
+
+def _ending(call: Future[str]) -> str:
+    error = call.exception()
+    return f"raised {error!r}" if error else f"returned {call.result()!r}"
+
+
+@checker
+def may_deliver(lab: Lab, condition: str) -> str:
+    """The SQL ``condition`` is true exactly if the entry ``new`` is the first one, or its predecessor is there."""
+    function = f"""create function may_deliver(new chain) returns boolean language plpgsql
+                   as $lesson$ begin if ({condition}\n) then return true; end if; return false; end $lesson$"""
+    cases = [
+        ([], 1, True, "the first entry has no predecessor"),
+        ([], 2, False, "entry 1 is missing"),
+        ([1], 2, True, "entry 1 is there"),
+        ([1], 3, False, "entry 2 is missing"),
+        ([1, 2, 3], 4, True, "entry 3 is there"),
+        ([1, 2, 3], 6, False, "entries 4 and 5 are missing"),
+    ]
+    with lab.database(CHAIN) as db:
+        for there, number, expected, because in cases:
+            if _delivers(db[lab.regions[0]], function, there, number) != expected:
+                state = f"the entries {there}" if there else "no entry"
+                verb = "hold it back" if expected else "let it in"
+                raise Wrong(f"A region has {state}, and entry {number} arrives. You {verb}, but {because}.")
+    return "Your condition lets each entry in as soon as its predecessor is there, and never earlier."
+
+
+def _delivers(connection: Connection, function: str, there: list[int], number: int) -> bool:
+    with connection.transaction(force_rollback=True):
+        connection.execute("set local statement_timeout = '10s'")
+        connection.execute("insert into chain select unnest(%s::bigint[]), 'us-east', ''", [there])
+        try:
+            connection.execute(function.encode())
+            return connection.execute("select may_deliver((%s, 'eu-west', ''))", [number]).fetchall() == [(True,)]
+        except psycopg.Error as error:
+            raise Wrong(f"Postgres refuses your condition: {error.diag.message_primary}") from error

@@ -1,0 +1,151 @@
+"""ZooKeeper's leader, and the numbers that clients in all regions get while a fault changes it."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, ExitStack, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import pairwise
+from typing import NamedTuple
+
+from kazoo.exceptions import ConnectionLoss, SessionExpiredError
+
+from pghc.cluster import Backend, CanKill
+from pghc.faults.injection import Faults
+from pghc.lab.threads import in_thread
+from pghc.topology import View
+
+__all__ = ["Given", "Observation", "leader", "observe", "restore_leader"]
+
+#: Before a fault and after it.
+CALM_SECONDS = 1.0
+#: After a link is cut, replies that were in flight still arrive.
+IN_FLIGHT_SECONDS = 1.0
+ELECTION_SECONDS = 30.0
+
+
+class Given(NamedTuple):
+    """A number, and when a client in ``region`` got it."""
+
+    region: str
+    seconds: float
+    number: int
+
+
+@dataclass(repr=False)
+class Observation:
+    """What clients got before, during and after a fault. All times are seconds since the clients began.
+
+    The fault was ordered at ``began``, and was certainly in force from ``in_force`` to ``ended``. ``leaders``: from
+    when on which region led, or None.
+    """
+
+    given: list[Given] = field(default_factory=list)
+    leaders: list[tuple[float, str | None]] = field(default_factory=list)
+    began: float = 0.0
+    in_force: float = 0.0
+    ended: float = 0.0
+
+    @property
+    def served(self) -> list[str]:
+        """The regions whose clients got numbers during the fault."""
+        first = self.in_force + IN_FLIGHT_SECONDS
+        return sorted({each.region for each in self.given if first < each.seconds < self.ended})
+
+    @property
+    def pause(self) -> tuple[float, float]:
+        """The longest time during the fault in which no region got a number: from when to when."""
+        times = sorted(each.seconds for each in self.given)
+        gaps = [(start, end) for start, end in pairwise(times) if end > self.began and start < self.ended]
+        return max(gaps, key=lambda gap: gap[1] - gap[0], default=(self.began, self.ended))
+
+    def __repr__(self) -> str:
+        return f"{len(self.given)} numbers; regions that got some during the fault: {', '.join(self.served) or 'none'}"
+
+
+def observe(
+    backend: Backend, take: Callable[[str], int], faults: Sequence[AbstractContextManager[object]], seconds: float
+) -> Observation:
+    """Call ``take(region)`` again and again in each region. See `pghc.lab.lab.Lab.observe`."""
+    views = _views(backend)
+    seen = Observation()
+    stop = threading.Event()
+    start = time.monotonic()
+
+    def now() -> float:
+        return time.monotonic() - start
+
+    def keep_taking(region: str) -> None:
+        while not stop.wait(0.01):
+            with suppress(ConnectionLoss, SessionExpiredError):  # the number may be taken, but no client knows it
+                number = take(region)
+                seen.given.append(Given(region, now(), number))
+
+    def follow_leader() -> None:
+        while not stop.wait(0.1):
+            region = leader(views)
+            if not seen.leaders or seen.leaders[-1][1] != region:
+                seen.leaders.append((now(), region))
+
+    def until(condition: Callable[[], object]) -> None:
+        deadline = now() + ELECTION_SECONDS
+        while not condition() and now() < deadline:
+            for thread in threads:
+                if thread.done():
+                    thread.result()  # raises the error of the reader's function
+            time.sleep(0.05)
+
+    def all_served_after(moment: float) -> bool:
+        return len({each.region for each in seen.given if each.seconds > moment}) == len(views)
+
+    threads = [in_thread(partial(keep_taking, view.region)) for view in views] + [in_thread(follow_leader)]
+    try:
+        until(lambda: all_served_after(CALM_SECONDS))
+        with ExitStack() as broken:
+            seen.began = now()
+            for fault in faults:
+                broken.enter_context(fault)
+            seen.in_force = now()
+            time.sleep(seconds)
+            until(lambda: any(each.seconds > seen.in_force + IN_FLIGHT_SECONDS for each in seen.given))
+            time.sleep(CALM_SECONDS)  # so that the clients of all regions that can get numbers have reconnected
+            seen.ended = now()
+        until(lambda: all_served_after(seen.ended + CALM_SECONDS))
+    finally:
+        stop.set()
+    return seen
+
+
+def leader(views: Sequence[View]) -> str | None:
+    """The region whose ZooKeeper server says that it leads."""
+    for view in views:
+        address = view.addresses[view.topology.region(view.region).zookeeper]
+        with suppress(OSError), socket.create_connection((address.host, address.port), timeout=1) as server:
+            server.sendall(b"srvr")
+            with server.makefile("rb") as answer:
+                if b"Mode: leader" in answer.read():
+                    return view.region
+    return None
+
+
+def restore_leader(backend: Backend) -> None:
+    """Let the central region lead, as after a first start, because the leader's region decides all latencies.
+
+    Its server has the highest id, so it wins an election among servers with equal logs. If it does not, so be it.
+    """
+    views = _views(backend)
+    other = leader(views)
+    if other in (None, backend.topology.central) or not isinstance(backend, CanKill) or len(views) < 3:
+        return
+    with Faults(backend).kill(backend.topology.region(str(other)).zookeeper):
+        deadline = time.monotonic() + ELECTION_SECONDS
+        while leader(views) in (None, other) and time.monotonic() < deadline:
+            time.sleep(0.1)
+
+
+def _views(backend: Backend) -> list[View]:
+    return [backend.view(region) for region in backend.topology.names]

@@ -1,0 +1,144 @@
+"""Runs a reader's own function in all regions at once, and records a history for the checker and the figures."""
+
+from __future__ import annotations
+
+import threading
+import time
+from array import array
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from uuid import uuid4
+
+import psycopg
+from kazoo.exceptions import ConnectionLoss, SessionExpiredError
+
+from pghc.chain import Row
+from pghc.core import MaybeCommitted, NotCommitted
+from pghc.errors import BadInput
+from pghc.lab.database import Database
+from pghc.lab.threads import in_threads
+from pghc.lab.writes import Message
+from pghc.verify.events import Op
+from pghc.verify.history import Recorder
+from pghc.workload.results import Run, new_history
+
+__all__ = ["Race", "chain_of", "race"]
+
+#: Between two appends of a client. Without it, one that asks no other region would write thousands of entries.
+PAUSE_SECONDS = 0.02
+#: How long the last append of a client may take.
+LAST_APPEND_SECONDS = 45.0
+#: After these errors an append may have happened, and its client continues. Any other error is a mistake in the code.
+_FAULTS = (TimeoutError, psycopg.OperationalError, ConnectionLoss, SessionExpiredError, MaybeCommitted, NotCommitted)
+
+
+@dataclass
+class Race(Run):
+    """A run of the reader's function. ``writes``: when each entry was written, and when it arrived elsewhere."""
+
+    writes: list[Message] = field(default_factory=list, repr=False)
+
+    def __repr__(self) -> str:
+        return f"{self.appends} appends in {self.seconds:.1f} s, {self.latency_ms():.0f} ms each in the median"
+
+
+def race(db: Database, append: Callable[[str], int], seconds: float, regions: Sequence[str]) -> Race:
+    """Call ``append(region)`` again and again, in one thread per region. See `pghc.lab.lab.Lab.race`."""
+    if not 0 < seconds <= 600:
+        raise BadInput(f"a race of {seconds:g} s", "Use more than 0 and at most 600 seconds.")
+    db.settle()
+    if any(chain_of(db, region) for region in db.regions):
+        raise BadInput("the chain of this database has entries, so no race began", "Use a new database.")
+    db.trace("chain")
+    path = new_history()
+    with Recorder(path) as recorder:
+        clients = [_Client(db, region, append, recorder) for region in regions]
+        together = threading.Barrier(len(clients), timeout=LAST_APPEND_SECONDS)
+        stop = threading.Event()
+        try:
+            work = {client.region: partial(client.work, together, seconds, stop) for client in clients}
+            in_threads(work, seconds + LAST_APPEND_SECONDS)
+        finally:
+            stop.set()
+        arrived = db.settle()
+        for region in db.regions:
+            recorder.final(region, region, chain_of(db, region), caught_up=not arrived.held)
+    return _result(path, clients, _labelled(db.writes("chain")))
+
+
+def chain_of(db: Database, region: str) -> list[Row]:
+    """All entries on the region's primary."""
+    with db.connect(region) as connection:  # the reader's connection may be inside a transaction
+        return [Row(*row) for row in connection.execute("select zk_id, node_id, hash from chain order by 1, 2")]
+
+
+class _Client:
+    """One region's client, and what it was answered."""
+
+    def __init__(self, db: Database, region: str, append: Callable[[str], int], recorder: Recorder) -> None:
+        self.region = region
+        self.latencies_ms = array("d")
+        self.errors: Counter[str] = Counter()
+        self.seconds = 0.0
+        self._db = db
+        self._append = append
+        self._recorder = recorder
+
+    def work(self, together: threading.Barrier, seconds: float, stop: threading.Event) -> None:
+        self._db[self.region]  # connects, so that all regions begin at the same moment
+        together.wait()
+        began = time.monotonic()
+        while self.seconds < seconds and not stop.is_set():
+            self._append_once()
+            stop.wait(PAUSE_SECONDS)
+            self.seconds = time.monotonic() - began
+
+    def _append_once(self) -> None:
+        request: tuple[str, str, Op, str, str] = (f"{self.region}/1", self.region, "append", str(uuid4()), self.region)
+        self._recorder.invoke(*request)
+        began = time.monotonic()
+        try:
+            number = self._append(self.region)
+            ms = 1000 * (time.monotonic() - began)
+            row = self._entry(number)
+        except _FAULTS as error:
+            self.errors[type(error).__name__] += 1
+            self._recorder.info(*request, error)
+        else:
+            self.latencies_ms.append(ms)
+            self._recorder.ok(*request, row)
+
+    def _entry(self, number: object) -> Row:
+        query = "select zk_id, node_id, hash from chain where zk_id = %s and node_id = %s"
+        if isinstance(number, int) and (row := self._db[self.region].execute(query, [number, self.region]).fetchone()):
+            return Row(*row)
+        what = f"in {self.region} your function returned {number!r}, which is not the zk_id of an entry of that region"
+        raise BadInput(what, "Insert the entry with the region's name as its node_id, and return its zk_id.")
+
+
+def _labelled(writes: Sequence[Message]) -> list[Message]:
+    """The writes by zk_id. Where several claim one number, the label also names the region."""
+    claims = Counter(write.label for write in writes)
+    return [
+        replace(write, label=f"{write.label} {write.origin}") if claims[write.label] > 1 else write
+        for write in sorted(writes, key=lambda write: int(write.label))
+    ]
+
+
+def _result(path: Path, clients: Sequence[_Client], writes: list[Message]) -> Race:
+    errors = sum((client.errors for client in clients), Counter[str]())
+    return Race(
+        writer="yours",
+        seconds=max(client.seconds for client in clients),
+        path=path,
+        acknowledged={client.region: len(client.latencies_ms) for client in clients},
+        failed=0,
+        unknown=errors.total(),
+        reads=0,
+        errors=errors,
+        latencies_ms={client.region: client.latencies_ms for client in clients},
+        writes=writes,
+    )
