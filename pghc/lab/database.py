@@ -175,7 +175,7 @@ class Database:
                 tracing.trace(connection, table)
 
     def writes(self, table: str) -> list[Message]:
-        """When each row of a traced table was written, and when it arrived in the other regions. Call `settle` first."""
+        """When each row of a traced table was written, and when it arrived elsewhere. Call `settle` first."""
         with self._primaries() as primaries:
             return tracing.writes(primaries, table)
 

@@ -6,7 +6,6 @@ import html
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from numbers import Real
 from textwrap import dedent
 
 import pandas as pd
@@ -72,9 +71,11 @@ class Prediction:
             actual = _rules_kept(actual)
         if self.answer is None:
             return Outcome(self.question, None, actual, None, "")
-        if isinstance(actual, Real) and not isinstance(actual, bool) and (guess := _number(self.answer)) is not None:
-            error = guess - float(actual)
-            right = abs(error) <= TOLERANCE * abs(float(actual))
+        measured = _number(actual)
+        guess = _number(self.answer)
+        if measured is not None and guess is not None and not self.choices:
+            error = guess - measured
+            right = abs(error) <= TOLERANCE * abs(measured)
             remark = "Close enough." if right else f"That is {abs(error):,.4g} too {'high' if error > 0 else 'low'}."
             return Outcome(self.question, self.answer, actual, right, remark)
         right = self.answer == actual

@@ -36,9 +36,8 @@ def trace(connection: Connection, table: str) -> None:
 
 def writes(primaries: Mapping[str, Connection], table: str) -> list[Message]:
     """The recorded inserts into ``table`` in the order in which they were written. The label is the first column."""
-    arrivals = (
-        "select content::text, content, ms, replicated from pghc.arrival where relation = quote_ident(%s)::regclass"
-    )
+    arrivals = """select content::text, content, ms, replicated from pghc.arrival
+                  where relation = quote_ident(%s)::regclass"""
     seen: dict[str, dict[str, float]] = {}
     written: dict[str, tuple[str, dict[str, Any]]] = {}
     for region, connection in primaries.items():

@@ -33,9 +33,7 @@ def take_number(lab: Lab, take: Callable[[KazooClient], int]) -> str:
                 raise Wrong(f"Return the number as an int, not {found!r}.")
             if not clients[region].get_children("/"):
                 raise Wrong("You have created no node in ZooKeeper, so a client on another machine knows nothing.")
-            because = (
-                "ZooKeeper counts from 0, and the chain from 1" if found == expected - 1 else "all share a count"
-            )
+            because = "ZooKeeper counts from 0, and the chain from 1" if found == expected - 1 else "all share a count"
             expect(found, expected, f"request {expected}, by a client in {region},", because)
         taken = in_threads({region: partial(take_some, region, AT_ONCE) for region in lab.regions}, ANSWER_SECONDS)
     first = len(lab.regions) + 1

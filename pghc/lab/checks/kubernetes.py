@@ -13,7 +13,8 @@ __all__ = ["last_common"]
 @checker
 def last_common(answer: Callable[[dict[str, list[Row]]], int]) -> str:
     """`answer` gives the number of the last entry up to which all regions hold the same chain."""
-    good = list(extend(None, ["us-east", "eu-west", "ap-south", "us-east"]))
+    regions = ["us-east", "eu-west", "ap-south"]
+    good = list(extend(None, [*regions, "us-east"]))
     forked = [*good[:2], *extend(good[1], ["eu-west", "us-east"])]
     changed = [good[0], good[1]._replace(hash="0" * 32), *good[2:]]
     cases = [
@@ -25,8 +26,6 @@ def last_common(answer: Callable[[dict[str, list[Row]]], int]) -> str:
         ([good, []], 0, "a region without any entry", "no entry is in all regions"),
     ]
     for chains, expected, given, because in cases:
-        by_region = {
-            region: list(rows) for region, rows in zip(["us-east", "eu-west", "ap-south"], chains, strict=False)
-        }
+        by_region = {region: list(rows) for region, rows in zip(regions, chains, strict=False)}
         expect(answer(by_region), expected, given, because)
     return "Up to that entry, all regions hold the same chain. A region that is behind catches up, but a fork stays."
