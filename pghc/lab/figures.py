@@ -54,7 +54,7 @@ class Figures:
         these times only for the last run. Raises `BadInput` for an older one.
         """
         anomaly = next(iter(run.verdict.anomalies), None)
-        first = first or (max(1, anomaly.zk_id - entries + 2) if anomaly else 1)
+        first = first or (max(1, anomaly.zk_id - max(entries - 2, 0)) if anomaly else 1)
         if isinstance(run, Race):
             messages = [each for each in run.writes if first <= int(each.label.split()[0]) < first + entries]
             return plots.spacetime(self._topology.names, messages, *self._offending(anomaly, messages))
@@ -72,7 +72,7 @@ class Figures:
     def arrivals(self, db: Database, table: str) -> Plot:
         """When the rows of a traced table were written, and when they arrived in the other regions."""
         db.settle()
-        return plots.spacetime(self._topology.names, db.writes(table))
+        return plots.spacetime(self._topology.names, db.writes(table), ends="the row becomes visible")
 
     def sequence(self, seen: Observation, fault: str) -> Plot:
         """The numbers and the leaders that `Lab.observe` has seen. ``fault``: its name in the figure."""

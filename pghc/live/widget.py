@@ -35,6 +35,9 @@ class Watch(anywidget.AnyWidget):
         self._thread: threading.Thread | None = None
         self.on_msg(self._heard)
 
+    def __repr__(self) -> str:
+        return "The live view of the cluster. It appears here while the notebook runs."
+
     def save(self, path: str | Path) -> Path:
         """Write a history of the last minutes. ``pghc check`` checks it, and ``pghc watch --replay`` plays it."""
         self._show.save(Path(path))
