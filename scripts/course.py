@@ -1,13 +1,12 @@
 """Make an nbgrader course of the lessons: ``scripts/course.py DIRECTORY``. `make course` installs what it needs.
 
-Each lesson becomes an assignment with its model solution between nbgrader's markers, so that students do not get it.
+Each lesson becomes an assignment with its model solutions between nbgrader's markers, so that students do not get them.
 Files that are already in the directory belong to the teacher and stay as they are.
 """
 
 from __future__ import annotations
 
 import re
-import shutil
 import sys
 from pathlib import Path
 
@@ -19,8 +18,8 @@ CONFIGURATION = """\
 c = get_config()
 c.CourseDirectory.course_id = "pghc"
 c.ClearSolutions.code_stub = {"python": ""}  # the lesson's empty exercise is above each solution
-c.ExecutePreprocessor.timeout = 300  # seconds a cell
-# alice_04-chain.ipynb; a name may have an underscore
+c.ExecutePreprocessor.timeout = 300  # seconds per cell
+# alice_02-chain.ipynb; a name may have an underscore
 c.FileNameCollectorPlugin.named_regexp = r".*/(?P<student_id>[^/]+)_(?P<file_id>[0-9][0-9]-[^/.]+)"
 """
 
@@ -28,10 +27,26 @@ c.FileNameCollectorPlugin.named_regexp = r".*/(?P<student_id>[^/]+)_(?P<file_id>
 def source(lesson: Path) -> nbformat.NotebookNode:
     """The teacher's version of a lesson."""
     notebook = nbformat.read(lesson, as_version=4)
-    solution = (LESSONS / f"solutions/{lesson.name[:2]}.py").read_text()
-    [exercise] = [cell for cell in notebook.cells if cell.metadata.get("nbgrader", {}).get("solution")]
-    exercise.source = f"{exercise.source}\n\n### BEGIN SOLUTION\n{solution}### END SOLUTION"
+    for cell in notebook.cells:
+        if cell.cell_type == "markdown":
+            cell.source = relink(cell.source)
+        for tag in cell.metadata.get("tags", []):
+            if tag.startswith("exercise-"):
+                solution = LESSONS / f"solutions/{lesson.name[:2]}-{tag.removeprefix('exercise-')}.py"
+                cell.source += f"\n\n### BEGIN SOLUTION\n{solution.read_text()}### END SOLUTION"
     return notebook
+
+
+def relink(text: str) -> str:
+    """Each assignment has a folder of its own. Links to other files become words, since students lack those files."""
+
+    def link(found: re.Match[str]) -> str:
+        target = Path(found["target"])
+        if target.suffix != ".ipynb":
+            return found["label"]
+        return f"[{found['label']}](../{target.stem}/{target.name})"
+
+    return re.sub(r"\[(?P<label>[^\[\]]*)\]\((?P<target>[\w./-]+\.(?:ipynb|md|py))(?:#[^()]*)?\)", link, text)
 
 
 def main() -> int:
@@ -44,17 +59,12 @@ def main() -> int:
     if not configuration.exists():
         configuration.write_text(CONFIGURATION)
     made = 0
-    for lesson in sorted(LESSONS.glob("*.ipynb")):
-        place = course / "source" / lesson.stem
-        if (place / lesson.name).exists():
-            continue
-        place.mkdir(parents=True, exist_ok=True)
-        for picture in re.findall(r"\(pictures/([\w.-]+)\)", lesson.read_text()):
-            (place / "pictures").mkdir(exist_ok=True)
-            if not (place / "pictures" / picture).exists():
-                shutil.copy(LESSONS / "pictures" / picture, place / "pictures")
-        nbformat.write(source(lesson), place / lesson.name)  # last, so that an interrupted run starts again here
-        made += 1
+    for lesson in sorted(LESSONS.glob("[0-9]-*/*.ipynb")):
+        assignment = course / "source" / lesson.stem / lesson.name
+        if not assignment.exists():
+            assignment.parent.mkdir(parents=True, exist_ok=True)
+            nbformat.write(source(lesson), assignment)
+            made += 1
     sys.stdout.write(f"Made {made} assignments in {course}. Next, in there: nbgrader generate_assignment NN-....\n")
     return 0
 

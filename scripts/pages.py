@@ -34,11 +34,11 @@ def gather() -> None:
         shutil.rmtree(place, ignore_errors=True)
     (EXTRA / "recordings").mkdir(parents=True)
     shutil.copytree(ROOT / "notebooks", GATHERED / "notebooks", ignore=shutil.ignore_patterns("solutions", ".*"))
-    for path in sorted((GATHERED / "notebooks").glob("*.ipynb")):
+    for path in sorted((GATHERED / "notebooks").glob("*/*.ipynb")):
         prepare(path)
     for path in sorted((DOCS / "recordings").glob("*.jsonl.gz")):
         (EXTRA / f"recordings/{path.name.partition('.')[0]}.html").write_text(recording(path))
-    (GATHERED / "docs").mkdir()
+    shutil.copytree(DOCS / "pictures", GATHERED / "docs/pictures")
     for path in (*DOCS.glob("*.md"), ROOT / "notebooks/README.md"):
         source = path.relative_to(ROOT)
         page = Path("index.md") if path == DOCS / "index.md" else source

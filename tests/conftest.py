@@ -33,8 +33,9 @@ LOG_LINES = 15
 
 #: The files that take longest, then the folders by how long their files take.
 LONGEST = (
+    *(f"test_lessons_{part}.py" for part in range(1, 6)),
     *("test_lessons.py", "test_losses.py", "test_package.py", "test_course.py", "test_site.py"),
-    *("test_interrupted_changes.py", "test_api.py", "test_cli.py", "test_14_capstone.py", "test_ordering.py"),
+    *("test_interrupted_changes.py", "test_api.py", "test_cli.py", "test_10_capstone.py", "test_ordering.py"),
     *("test_data.py", "test_interrupts.py", "test_matrix.py", "test_lowest.py", "test_embedded.py"),
     *("test_invariants.py", "test_atomicity.py", "test_nemesis.py", "test_quorum.py", "test_missteps.py"),
 )

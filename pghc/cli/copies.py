@@ -4,13 +4,16 @@ The copy has a record with the hashes of every version of a file that was put th
 changed, so a newer version replaces it. A file that the reader changed is kept, and the new version is put beside it,
 once. The record is written before a file is replaced and each file is replaced as a whole, so an update that was
 interrupted is completed by the next one.
+
+Files that only an earlier version had are removed if the reader has changed none of them. Otherwise they all stay, and
+the start page lists them.
 """
 
 from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
 from importlib.metadata import version
@@ -19,12 +22,23 @@ from pathlib import Path
 
 from msgspec import DecodeError, json
 
+from pghc.cli.earlier import with_earlier_lessons
 from pghc.errors import BadInput
 
-#: The lessons that a built package contains (see setup.py), and those of a checkout.
-CARRIED, CHECKOUT = Path(__file__).parents[1] / "notebooks", Path(__file__).parents[2] / "notebooks"
-#: The copy's default directory, how to recognise a lesson, and the file with the record.
-COPY, LESSON, RECORD = "~/pghc-lessons", "[0-9][0-9]-*.ipynb", ".pghc-lessons.json"
+#: The lessons that a built package contains (see setup.py).
+CARRIED = Path(__file__).parents[1] / "notebooks"
+#: The lessons of a checkout.
+CHECKOUT = Path(__file__).parents[2] / "notebooks"
+#: The copy's default directory.
+COPY = "~/pghc-lessons"
+#: The names of lessons, and of the folders that hold them.
+LESSON = "[0-9][0-9]-*.ipynb"
+PART = "[0-9]-*"
+START = "README.md"
+RECORD = ".pghc-lessons.json"
+
+#: By name, the hashes of the versions of a file that were put into the copy, the newest last.
+Record = dict[str, list[str]]
 
 ELSEWHERE = "Name another directory: pghc lab DIRECTORY."
 
@@ -34,12 +48,14 @@ class Copy:
     """The lessons in ``directory``. ``release`` is empty where they are not a copy of ours, and were left alone.
 
     ``new``: how many files were added or replaced. ``kept``: files that the reader changed, and their new versions.
+    ``start``: the start page, which has another name if the reader changed an earlier one.
     """
 
     directory: Path
     release: str = ""
     new: int = 0
     kept: Mapping[str, str] = field(default_factory=dict)
+    start: str = START
 
 
 def find(chosen: Path | None = None) -> Copy:
@@ -55,31 +71,77 @@ def update(directory: Path, source: Path, release: str) -> Copy:
     directory holds something else or cannot be written.
     """
     try:
-        known = _record(directory)
-        if known is None:
+        record = _record(directory)
+        if record is None:
             return Copy(directory)
-        new, kept = 0, {}
-        for name, content in _files(source):
-            path, digest = directory / name, sha256(content).hexdigest()
-            now, versions = _digest(path), known.get(name, [])
-            if now == digest or (now not in (None, *versions) and versions[-1:] == [digest]):
-                continue  # the reader has this version, or changed it
-            if now in (None, *versions):
-                known[name] = [*versions, digest]
-                _write(directory / RECORD, json.format(json.encode(known), indent=1))
-                _write(path, content)
-            else:
-                beside = _beside(path, content, release)
-                _write(beside, content)
-                known[name] = [*versions, digest]
-                kept[name] = str(beside.relative_to(directory))
-                _write(directory / RECORD, json.format(json.encode(known), indent=1))
-            new += 1
+        files = dict(_files(source))
+        _remove_earlier(directory, record, files)
+        if START in files:
+            page = with_earlier_lessons(files[START].decode(), _earlier_lessons(directory, files), files)
+            files[START] = page.encode()
+        written = {name: _place(directory, record, name, content, release) for name, content in files.items()}
+        new = {name: place for name, place in written.items() if place}
+        kept = {name: place for name, place in new.items() if place != name}
+        return Copy(directory, release, len(new), kept, _start_page(directory, record))
     except OSError as error:
         where = f" ({error.filename})" if error.filename else ""
         what = f"the lessons cannot be copied to {directory}: {error.strerror or error}{where}"
         raise BadInput(what, ELSEWHERE) from error
-    return Copy(directory, release, new, kept)
+
+
+def _place(directory: Path, record: Record, name: str, content: bytes, release: str) -> str | None:
+    """Bring one file up to date. Returns the name under which it was written, or None if it was not."""
+    path = directory / name
+    digest = sha256(content).hexdigest()
+    now = _digest(path)
+    versions = record.get(name, [])
+    changed = now not in (None, *versions)
+    if now == digest or (changed and versions[-1:] == [digest]):
+        return None  # the reader has this version, or changed it
+    record[name] = [*versions, digest]
+    if changed:
+        path = _beside(path, content, release)
+        _write(path, content)
+        _save(directory, record)
+    else:
+        _save(directory, record)
+        _write(path, content)
+    return str(path.relative_to(directory))
+
+
+def _earlier_lessons(directory: Path, today: Collection[str]) -> list[str]:
+    """The released versions had their lessons in the directory itself, not in folders."""
+    return [path.name for path in directory.glob(LESSON) if path.name not in today]
+
+
+def _remove_earlier(directory: Path, record: Record, today: Collection[str]) -> None:
+    """Remove the files that only an earlier version had, unless the reader has changed one or added a lesson.
+
+    Then all of them stay, because a lesson needs its solution, its pictures and the lessons that it links to.
+    """
+    earlier = {name for name in record if name not in today and os.path.lexists(directory / name)}
+    earlier.update(_earlier_lessons(directory, today))
+    if not earlier or not all(_is_untouched(directory, record, name) for name in earlier):
+        return
+    for name in sorted(earlier):
+        path = directory / name
+        path.unlink()
+        if path.parent != directory and not any(path.parent.iterdir()):
+            path.parent.rmdir()
+
+
+def _is_untouched(directory: Path, record: Record, name: str) -> bool:
+    """Did we put this file there as it is? A symbolic link, or a file behind one, is the reader's."""
+    inside = directory.resolve()
+    path = inside / name
+    return path.is_relative_to(inside) and path.resolve() == path and _digest(path) in record.get(name, [])
+
+
+def _start_page(directory: Path, record: Record) -> str:
+    """The file with the newest start page, which may be beside one that the reader changed."""
+    newest = record.get(START, [])[-1:]
+    pages = [directory / START, *sorted(directory.glob("README.*.md"))]
+    return next((page.name for page in pages if _digest(page) in newest), START)
 
 
 def _files(source: Path) -> Iterator[tuple[str, bytes]]:
@@ -99,21 +161,25 @@ def _without_outputs(notebook: bytes) -> bytes:
     return json.format(json.encode(content), indent=1)
 
 
-def _record(directory: Path) -> dict[str, list[str]] | None:
-    """By name, the hashes of the versions that were put there; None if the lessons are not our copy."""
+def _record(directory: Path) -> Record | None:
+    """None if the lessons are not our copy."""
     if (directory / RECORD).exists():
         try:
-            return json.decode((directory / RECORD).read_bytes(), type=dict[str, list[str]])
+            return json.decode((directory / RECORD).read_bytes(), type=Record)
         except DecodeError:  # then every file counts as changed by the reader
             return {}
     if os.path.lexists(directory) and not directory.is_dir():
         raise BadInput(f"{directory} is a file", ELSEWHERE)
-    if any(directory.glob(LESSON)):
+    if any(directory.glob(LESSON)) or any(directory.glob(f"{PART}/{LESSON}")):
         return None
     others = [path.name for path in directory.glob("[!.]*")]
     if others:
         raise BadInput(f"{directory} holds other files ({min(others)})", "Name an empty or a new directory.")
     return {}
+
+
+def _save(directory: Path, record: Record) -> None:
+    _write(directory / RECORD, json.format(json.encode(record), indent=1))
 
 
 def _digest(path: Path) -> str | None:
@@ -124,7 +190,7 @@ def _digest(path: Path) -> str | None:
 
 
 def _beside(path: Path, content: bytes, release: str) -> Path:
-    """A free name for the new version beside a changed file: 04-chain.1.2.ipynb, then 04-chain.1.2-2.ipynb."""
+    """A free name for the new version beside a changed file: 02-chain.1.2.ipynb, then 02-chain.1.2-2.ipynb."""
     names = (path.with_name(f"{path.stem}.{release}{f'-{n}' if n > 1 else ''}{path.suffix}") for n in count(1))
     return next(name for name in names if _digest(name) in (None, sha256(content).hexdigest()))
 

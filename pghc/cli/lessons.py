@@ -8,14 +8,13 @@ import sysconfig
 from pathlib import Path
 
 from pghc.cli import advice, copies, interrupts, terminal
-from pghc.cli.copies import CARRIED as CARRIED
-from pghc.cli.copies import CHECKOUT as CHECKOUT
-from pghc.cli.copies import COPY as COPY
 from pghc.live.elsewhere import complete
 
 #: The lessons of one evening, in their order.
-CORE = ("03-causality", "04-chain", "05-consensus", "06-total-order")
-#: With this configuration JupyterLab does not ask whether to fetch news. Its server has no option for that.
+CORE = ("1-core/01-causality", "1-core/02-chain", "1-core/03-consensus", "1-core/04-total-order")
+#: The lesson on Kubernetes: today's, and that in a directory with the lessons of a released version.
+ON_KUBERNETES = ("1-core/05-kubernetes.ipynb", "15-kubernetes.ipynb")
+#: With this configuration JupyterLab renders Markdown and does not ask about news. Its server has no options for that.
 SETTINGS = Path(__file__).parent / "jupyter"
 #: Jupyter's data in this environment, with the kernel that runs this Python.
 KERNELS = Path(sysconfig.get_path("data"), "share/jupyter")
@@ -31,7 +30,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
         raise advice.lacking("the lab", error, "lab") from error
     with interrupts.held():
         copy = copies.find(chosen)
-    first = "15-kubernetes.ipynb" if backend == "kind" else "00-tour.ipynb"
+    first = _first_page(copy, backend)
     _say_where(copy, first)
     cluster, ours = terminal.attach(backend, directory)
     os.environ["PGHC_BACKEND"] = backend  # for the notebooks' kernels
@@ -63,7 +62,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
                 terminal.say(still_runs)
 
 
-def jupyter(lessons: Path, port: int, *, browser: bool, first: str = "00-tour.ipynb") -> dict[str, object]:
+def jupyter(lessons: Path, port: int, *, browser: bool, first: str = copies.START) -> dict[str, object]:
     """JupyterLab's settings for one student on one machine: no news, no updates, no hints for administrators."""
     import zmq
 
@@ -92,6 +91,11 @@ def jupyter(lessons: Path, port: int, *, browser: bool, first: str = "00-tour.ip
     }
 
 
+def _first_page(copy: copies.Copy, backend: str) -> str:
+    lessons = ON_KUBERNETES if backend == "kind" else ()
+    return next((name for name in lessons if (copy.directory / name).exists()), copy.start)
+
+
 def _search_path(*parts: str | None) -> str:
     return os.pathsep.join(filter(None, parts))
 
@@ -102,6 +106,5 @@ def _say_where(copy: copies.Copy, first: str) -> None:
         terminal.say(f"Your copy of the lessons: {copy.directory}{new}")
     for name, new in copy.kept.items():
         terminal.say(f"  You changed {name}, so it was kept. The new version is {new}.")
-    if all((copy.directory / f"{name}.ipynb").exists() for name in CORE):
-        numbers = ", ".join(name[:2] for name in CORE)
-        terminal.say(f"New here? Begin with {first[:2]}. For one evening, take the lessons {numbers}.")
+    if first == copy.start and all((copy.directory / f"{name}.ipynb").exists() for name in CORE):
+        terminal.say(f"New here? Begin with {CORE[0]}. The first {len(CORE)} lessons take one evening.")

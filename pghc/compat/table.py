@@ -24,6 +24,8 @@ MOVED: dict[str, dict[str, str]] = {
     "pghc.lab.kubernetes": {REST: "pghc.compat.kubernetes"},
     #
     # The lessons
+    "pghc.cli.lessons": dict.fromkeys(["CARRIED", "CHECKOUT", "COPY"], "pghc.cli.copies"),
+    "pghc.lab.lessons": {"Maker": "pghc.lab.judging", "P": "pghc.lab.checking"},
     "pghc.lab.exercises": {
         "lesson15": "pghc.compat.kubernetes",
         "lesson16": "pghc.compat.kubernetes",

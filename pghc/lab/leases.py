@@ -76,7 +76,7 @@ class Leased(Base):
 
 
 class LeaseAlone(Leased):
-    """Appends while it holds the lease, and relies on it. Lesson 14 shows why that is not enough."""
+    """Appends while it holds the lease, and relies on it. The capstone shows why that is not enough."""
 
     steps = ("leased", "read", "waited", "inserted")
 

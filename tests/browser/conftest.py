@@ -16,7 +16,7 @@ from playwright.sync_api import Browser, Page, sync_playwright
 from pghc.cluster.local.embedded import Embedded
 from pghc.live import show
 
-# That file takes the pictures for README and the lessons. Its checks repeat those of test_page.py
+# That file takes the pictures for README and the manual. Its checks repeat those of test_page.py
 collect_ignore = [] if os.environ.get("PGHC_PICTURES") else ["test_pictures.py"]
 
 

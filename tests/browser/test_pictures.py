@@ -1,4 +1,4 @@
-"""The pictures of the page in README and the lessons. With ``PGHC_PICTURES`` set they are kept with the lessons."""
+"""The pictures of the page in README and the manual. With ``PGHC_PICTURES`` set they are kept in docs/pictures."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from playwright.sync_api import Browser, expect
 
 from pghc.live import control
 
-KEPT = Path(__file__).parents[2] / "notebooks/pictures"
+KEPT = Path(__file__).parents[2] / "docs/pictures"
 
 
 @pytest.fixture(autouse=True)

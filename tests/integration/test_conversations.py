@@ -1,4 +1,4 @@
-"""Recorded conversations, as lesson 13 has them."""
+"""Recorded conversations, as the released lesson 13-promises has them."""
 
 from clusters import begun
 

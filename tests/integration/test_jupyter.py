@@ -37,7 +37,7 @@ def test_the_lab_opens_the_lessons_with_its_own_kernel_and_pghc_and_says_what_ct
             addresses = (re.search(r"(http://127.0.0.1:\d+)/\S*token=(\w+)", line) for line in lab.stdout)
             address, token = next(filter(None, addresses)).groups()
             with httpx.Client(base_url=address, params={"token": token}, timeout=120, trust_env=False) as jupyter:
-                assert jupyter.get("/api/contents/00-tour.ipynb").is_success
+                assert jupyter.get("/api/contents/1-core/01-causality.ipynb").is_success
                 assert jupyter.post("/api/kernels", json={"name": "python3"}).is_success
                 assert jupyter.post("/api/terminals").is_success
                 until("the terminal has found pghc", lambda: found.exists() and found.read_text())

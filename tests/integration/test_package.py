@@ -77,7 +77,7 @@ def test_the_wheel_of_the_source_distribution_is_the_wheel_of_the_repository(bui
 def test_the_wheel_carries_the_package_the_lessons_the_bench_and_the_licence_and_nothing_else(built: Built) -> None:
     carried = members(built.wheel)
     package = {path.relative_to(ROOT) for path in (ROOT / "pghc").rglob("*") if path.is_file()}
-    for top, patterns in {"notebooks": ["*.ipynb", "*.md", "*/*.png", "*/*.py"], "benchmarks": ["*.py"]}.items():
+    for top, patterns in {"notebooks": ["*.md", "[!.]*/*.*"], "benchmarks": ["*.py"]}.items():
         package |= {Path("pghc") / path.relative_to(ROOT) for each in patterns for path in (ROOT / top).glob(each)}
     wanted = {str(path) for path in package if "__pycache__" not in path.parts}
     about = f"pghc-{VERSION}.dist-info/"
@@ -185,7 +185,7 @@ def test_the_lab_copies_the_lessons_opens_them_and_runs_a_cluster_behind_them(
                 line = lab.stdout.readline()
                 assert line, f"it has ended: {said}"
                 said += line
-                found = re.search(r"(http://127\.0\.0\.1:\d+/)lab/tree/00-tour\.ipynb\?token=(\w+)", line)
+                found = re.search(r"(http://127\.0\.0\.1:\d+/)lab/tree/README\.md\?token=(\w+)", line)
             address, token = found.groups()
             deadline = time.monotonic() + 120
             while True:
@@ -196,8 +196,8 @@ def test_the_lab_copies_the_lessons_opens_them_and_runs_a_cluster_behind_them(
                     assert time.monotonic() < deadline
                     time.sleep(0.2)
             assert answer.status_code == 200
-            tour = httpx.get(f"{address}api/contents/00-tour.ipynb", params={"token": token}, timeout=60)
-            assert tour.json()["content"]["cells"]
+            first = httpx.get(f"{address}api/contents/1-core/01-causality.ipynb", params={"token": token}, timeout=60)
+            assert first.json()["content"]["cells"]
             asked = f"{address}lab/api/settings/@jupyterlab/apputils-extension:notification"
             settings = httpx.get(asked, params={"token": token}, timeout=60).json()["schema"]["properties"]
             assert settings["fetchNews"]["default"] == "false", "JupyterLab would ask whether to fetch news"

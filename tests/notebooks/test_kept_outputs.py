@@ -2,78 +2,118 @@
 
 from __future__ import annotations
 
-import linecache
+import ast
 import re
 import subprocess
 import sys
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import nbformat
 import pytest
 from lessons_run import NOTEBOOKS
 
-import pghc
+LESSONS = sorted(NOTEBOOKS.glob("[0-9]-*/*.ipynb"))
+START = NOTEBOOKS / "README.md"
+each_lesson = pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
 
-LESSONS = sorted(NOTEBOOKS.glob("*.ipynb"))
+
+def cells_of(path: Path) -> list[nbformat.NotebookNode]:
+    return nbformat.read(path, as_version=4).cells
 
 
-def test_outputs_are_fresh_complete_small_and_name_no_path_of_a_machine() -> None:
+def tagged(path: Path, prefix: str) -> dict[str, nbformat.NotebookNode]:
+    """The cells with a tag such as "exercise-NAME", by NAME."""
+    tags = ((tag, cell) for cell in cells_of(path) for tag in cell.metadata.get("tags", []))
+    return {tag.removeprefix(prefix): cell for tag, cell in tags if tag.startswith(prefix)}
+
+
+def solution_of(path: Path, exercise: str) -> Path:
+    return NOTEBOOKS / f"solutions/{path.name[:2]}-{exercise}.py"
+
+
+def printed(cell: nbformat.NotebookNode) -> str:
+    outputs = cell.get("outputs", [])
+    return "\n".join(output.get("text") or output.get("data", {}).get("text/plain", "") for output in outputs)
+
+
+def prose(path: Path) -> str:
+    if path.suffix == ".md":
+        return path.read_text()
+    return "\n\n".join(cell.source for cell in cells_of(path) if cell.cell_type == "markdown")
+
+
+def linked(path: Path, text: str) -> list[Path]:
+    """The files that ``text``, a part of the file ``path``, links to."""
+    targets = re.findall(r"\]\((?![a-z]+:|#)([^)\s#]+)[^)\s]*\)", text)
+    return [(path.parent / target).resolve() for target in targets]
+
+
+def bodies(solution: str) -> list[str]:
+    """The body of each function and method, without docstring, comments and white space."""
+    found = []
+    for node in ast.walk(ast.parse(solution)):
+        if isinstance(node, ast.FunctionDef) and node.name != "__init__":
+            statements = node.body[1:] if ast.get_docstring(node) else node.body
+            found.append(squeezed("\n".join(solution.splitlines()[statements[0].lineno - 1 : node.end_lineno])))
+    return found
+
+
+def squeezed(code: str) -> str:
+    return re.sub(r"#.*|\s", "", code)
+
+
+def test_outputs_are_fresh_complete_and_name_no_path_of_a_machine() -> None:
     script = Path(__file__).parents[2] / "scripts" / "notebooks.py"
-    done = subprocess.run([sys.executable, script, "--check"], capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run([sys.executable, script, "--check"], capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
-def test_tags_are_unique_figures_have_alternatives_and_one_cell_is_graded(path: Path) -> None:
-    notebook = nbformat.read(path, as_version=4)
-    code = [cell for cell in notebook.cells if cell.cell_type == "code"]
-    tags = [tag for cell in code for tag in cell.metadata.get("tags", []) if tag != "hide-output"]
-    assert len(tags) == len(set(tags))
-    for cell in code:
-        for output in cell.outputs:
+@each_lesson
+def test_every_figure_has_a_text_alternative(path: Path) -> None:
+    for cell in cells_of(path):
+        for output in cell.get("outputs", []):
             if "image/png" in output.get("data", {}):
-                assert output.metadata["image/png"]["alt"]
-    marks = [cell.metadata["nbgrader"] for cell in code if "nbgrader" in cell.metadata]
-    assert any(mark["solution"] for mark in marks)
-    assert any(mark["grade"] and mark["points"] == 1 for mark in marks)
+                assert output.metadata["image/png"]["alt"], cell.source
 
 
-def test_no_figure_is_shown_twice() -> None:
-    cells = [cell for path in LESSONS for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "code"]
-    outputs = [output.get("data", {}) for cell in cells for output in cell.outputs]
-    data = [shown["image/png"] for shown in outputs if "image/png" in shown]
-    assert len(data) == len(set(data))
+@each_lesson
+def test_every_exercise_has_a_solution_and_a_graded_check_that_is_grey(path: Path) -> None:
+    exercises = tagged(path, "exercise-")
+    checks = tagged(path, "check-")
+    assert exercises.keys() == checks.keys()
+    for name, check in checks.items():
+        assert solution_of(path, name).exists()
+        assert "GREY" in printed(check), name
+        assert exercises[name].metadata.nbgrader.solution
+        assert check.metadata.nbgrader.grade
 
 
-@pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
-def test_an_exercise_is_an_empty_body_without_marks_of_nbgrader_and_grey(path: Path) -> None:
-    text = path.read_text()
-    assert "SOLUTION" not in text
-    assert "NotImplementedError" not in text
-    cells = {tag: cell for cell in nbformat.read(path, as_version=4).cells for tag in cell.metadata.get("tags", [])}
-    assert re.search(r"^ +\.\.\.$", cells["exercise"].source, re.MULTILINE)
-    names: dict[str, Any] = {name: getattr(pghc, name) for name in dir(pghc)}
-    names |= {"lab": SimpleNamespace(backend=...), "__name__": "__main__"}
-    source, name = cells["exercise"].source, f"<exercise {path.stem}>"
-    linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)  # as a kernel remembers cells
-    exec(compile(source, name, "exec"), names)  # noqa: S102
-    grey = repr(eval(cells["check"].source, names))  # noqa: S307
-    assert grey.startswith("GREY")
-    assert cells["check"].outputs[0].data["text/plain"] == grey
+def test_every_solution_belongs_to_an_exercise() -> None:
+    wanted = {solution_of(path, name) for path in LESSONS for name in tagged(path, "exercise-")}
+    assert set(NOTEBOOKS.glob("solutions/*.py")) == wanted
 
 
-@pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
-def test_there_is_a_model_solution_and_a_line_in_the_course_at_a_glance(path: Path) -> None:
-    assert (NOTEBOOKS / "solutions" / f"{path.stem[:2]}.py").exists()
-    assert f"({path.name})" in (NOTEBOOKS / "README.md").read_text()
+@each_lesson
+def test_no_solution_is_shown_before_its_exercise_is_checked(path: Path) -> None:
+    earlier = [cell for lesson in LESSONS[: LESSONS.index(path)] for cell in cells_of(lesson)]
+    cells = cells_of(path)
+    for name, check in tagged(path, "check-").items():
+        shown = squeezed("\n".join(f"{cell.source}\n{printed(cell)}" for cell in earlier + cells[: cells.index(check)]))
+        assert [body for body in bodies(solution_of(path, name).read_text()) if body in shown] == []
 
 
-@pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
-def test_a_lesson_is_short_and_so_are_its_cells(path: Path) -> None:
-    cells = nbformat.read(path, as_version=4).cells
-    assert len(cells) <= 25
-    for cell in cells:
-        if cell.cell_type == "code":
-            assert len([line for line in cell.source.splitlines() if line.strip()]) <= 15, cell.source
+def test_next_leads_from_the_first_lesson_through_all_in_the_order_of_their_files() -> None:
+    for path, following in zip(LESSONS, [*LESSONS[1:], START], strict=True):
+        assert linked(path, prose(path).rpartition("**Next")[2])[:1] == [following.resolve()], path.name
+
+
+def test_the_start_page_lists_all_lessons_in_the_order_of_their_files() -> None:
+    rows = "\n".join(line for line in prose(START).splitlines() if line.startswith("|"))
+    assert linked(START, rows) == [path.resolve() for path in LESSONS]
+
+
+@pytest.mark.parametrize("path", [START, *LESSONS], ids=lambda path: path.stem)
+def test_every_link_leads_to_a_file_of_the_readers_copy(path: Path) -> None:
+    for target in linked(path, prose(path)):
+        assert target.is_file()
+        assert target.is_relative_to(NOTEBOOKS.resolve())

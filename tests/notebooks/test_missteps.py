@@ -12,7 +12,7 @@ from waiting import until
 
 from pghc.cluster.local.embedded import Embedded
 
-FIRST_CELL = "from pghc import Lab\nlab = Lab.attach()\nlab.begin_chain()"
+FIRST_CELL = "from pghc import Lab\nlab = Lab.attach()\nlab.reset()"
 AMID_A_FAULT = """
 import time
 with lab.faults.partition('us-east', 'eu-west'), lab.faults.kill('ap-south-replica-1'):

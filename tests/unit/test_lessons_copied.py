@@ -120,6 +120,39 @@ def test_a_copy_made_by_the_released_version_is_updated(copy: Path, newer: Path)
     assert there(copy) == SECOND
 
 
+# Files that only an earlier version had
+
+IN_FOLDERS = {"1-core/01-causality.ipynb": lesson("causality"), "README.md": "# Lessons\n"}
+
+
+@pytest.fixture
+def in_folders(tmp_path: Path) -> Path:
+    return lay(tmp_path / "package with folders", IN_FOLDERS)
+
+
+def test_earlier_files_go_if_the_reader_changed_none_and_other_files_stay(copy: Path, in_folders: Path) -> None:
+    lay(copy, {"notes.txt": "mine"})
+    update(copy, in_folders, "2")
+    assert there(copy) == IN_FOLDERS | {"notes.txt": "mine"}
+
+
+@pytest.mark.parametrize("name", ["01-one.ipynb", "solutions/00.py", "00-tour-Copy1.ipynb"])
+def test_earlier_files_all_stay_until_the_readers_own_is_gone(name: str, copy: Path, in_folders: Path) -> None:
+    lay(copy, {name: "mine"})
+    update(copy, in_folders, "2")
+    assert there(copy) | {"README.md": ""} == FIRST | IN_FOLDERS | {name: "mine", "README.md": ""}
+    (copy / name).unlink()
+    update(copy, in_folders, "2")
+    assert there(copy) == IN_FOLDERS
+
+
+def test_no_file_outside_the_copy_is_removed(copy: Path, in_folders: Path, tmp_path: Path) -> None:
+    moved = (copy / "solutions").rename(tmp_path / "moved")
+    (copy / "solutions").symlink_to(moved)
+    update(copy, in_folders, "2")
+    assert there(moved) == {"00.py": "answer"}
+
+
 # Whatever happens in whatever order
 
 NAMES = ["00-a.ipynb", "01-b.ipynb", "solutions/00.py"]
@@ -180,10 +213,11 @@ def test_a_file_in_the_way_and_a_directory_of_other_things_are_refused_by_name(t
     assert there(tmp_path / "course") == {"thesis.tex": "mine"}
 
 
-def test_lessons_that_are_no_copy_of_ours_are_opened_as_they_are(tmp_path: Path, source: Path) -> None:
-    own = lay(tmp_path / "own", {"00-tour.ipynb": "translated"})
+@pytest.mark.parametrize("name", ["00-tour.ipynb", "1-core/01-causality.ipynb"])
+def test_lessons_that_are_no_copy_of_ours_are_opened_as_they_are(name: str, tmp_path: Path, source: Path) -> None:
+    own = lay(tmp_path / "own", {name: "translated"})
     assert update(own, source, "1") == Copy(own)
-    assert there(own) == {"00-tour.ipynb": "translated"}
+    assert there(own) == {name: "translated"}
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may write everywhere")
@@ -199,8 +233,8 @@ def test_in_a_checkout_the_lab_opens_a_copy_so_that_git_pull_is_never_refused(
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.chdir(copies.CHECKOUT.parent)
     assert find().directory == tmp_path / "pghc-lessons"
-    tour = json.loads((tmp_path / "pghc-lessons/00-tour.ipynb").read_text())
-    assert not any(cell.get("outputs") for cell in tour["cells"])
+    first = json.loads((tmp_path / "pghc-lessons/1-core/01-causality.ipynb").read_text())
+    assert not any(cell.get("outputs") for cell in first["cells"])
 
 
 def test_students_are_not_asked_about_news_and_not_warned_as_administrators(tmp_path: Path) -> None:

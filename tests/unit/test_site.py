@@ -63,8 +63,8 @@ def test_a_link_keeps_its_target_and_one_that_leads_out_of_the_site_becomes_word
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pages, "GATHERED", tmp_path)
-    text = "[a lesson](../notebooks/04-chain.ipynb#start), [law](../LICENSE), [w](https://x.y), [here](#words)"
-    kept = "[a lesson](../notebooks/04-chain.ipynb#start), law, [w](https://x.y), [here](#words)"
+    text = "[lessons](../notebooks/README.md#start), [law](../LICENSE), [w](https://x.y), [here](#words)"
+    kept = "[lessons](../notebooks/README.md#start), law, [w](https://x.y), [here](#words)"
     page = Path("docs/writers.md")
     assert pages.relink(text, page, page) == kept
     assert pages.relink("[code](../pghc/chain.py)", page, page) == "[code](../pghc/chain.py.md)"

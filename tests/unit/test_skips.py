@@ -11,7 +11,7 @@ ROOT = Path(__file__).parents[2]
 
 
 def test_without_a_container_engine_lessons_on_kubernetes_are_skipped_with_the_reason(tmp_path: Path) -> None:
-    lesson = "tests/notebooks/test_00_tour.py"
+    lesson = "tests/notebooks/test_01_causality.py"
     command = [sys.executable, "-m", "pytest", "-m", "kind", "-q", "-rs", "-p", "no:cacheprovider", lesson]
     without = {name: value for name, value in os.environ.items() if name not in ("CI", "PGHC_KIND", "DOCKER_HOST")}
     without |= {"PATH": os.defpath, "PGHC_CACHE": str(tmp_path), "DOCKER_HOST": f"unix://{tmp_path}/nobody"}

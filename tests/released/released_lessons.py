@@ -1,0 +1,57 @@
+"""Lessons that a reader copied from a released version run on today's package, and their solutions are accepted.
+
+Together they take long, and pytest-xdist gives a file to one process. So each ``test_lessons_N.py`` runs one part.
+"""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+from clusters import unfork
+from release import RELEASES, ROOT
+from testbook import testbook
+
+from pghc.cluster.local.embedded import Embedded
+
+#: These lessons need Kubernetes.
+ON_KIND = ("15", "16")
+PARTS = 5
+CELL_SECONDS = 300
+MARKS = [pytest.mark.slow, pytest.mark.timeout(900)]
+
+
+def lessons_of(commit: str) -> list[str]:
+    """Those that need no Kubernetes. There are none in a clone that lacks the commit."""
+    command = ["git", "ls-tree", "--name-only", commit, "notebooks/"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
+    files = [Path(line) for line in done.stdout.splitlines()]
+    return [file.stem for file in files if file.suffix == ".ipynb" and not file.name.startswith(ON_KIND)]
+
+
+def part(number: int) -> list[tuple[str, str]]:
+    """The name and the release of each lesson in part 1 to `PARTS`."""
+    lessons = sorted((name, release) for release in RELEASES for name in lessons_of(release))
+    return lessons[number - 1 :: PARTS]
+
+
+def check_after_running(name: str, tree: Path, cluster: Embedded) -> str:
+    """Run this lesson of the release in ``tree``. Returns what its check then says about the model solution."""
+    cluster.up()
+    notebooks = tree / "notebooks"
+    options = {
+        "resources": {"metadata": {"path": str(notebooks)}},
+        "startup_timeout": CELL_SECONDS,
+        "timeout": CELL_SECONDS,
+        "iopub_timeout": CELL_SECONDS,
+    }
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PGHC_BACKEND", "embedded")
+        patch.setenv("PGHC_DIR", str(cluster.directory))
+        with testbook(notebooks / f"{name}.ipynb", execute=False, **options) as lesson:
+            lesson.execute()  # fails at the first cell that does
+            lesson.inject((notebooks / f"solutions/{name[:2]}.py").read_text(), pop=True)
+            check = lesson.execute_cell("check")
+    unfork(cluster)
+    return str(check.outputs)

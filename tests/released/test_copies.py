@@ -1,0 +1,96 @@
+"""A copy of the lessons that a released version made gets today's lessons, and the reader loses nothing."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+from release import environment
+
+from pghc.cli.copies import CHECKOUT, RECORD, find
+
+#: For each release, the function that makes a copy.
+COPYING = {"0808f06": "pghc.cli.lessons import renew", "2fb4eb7": "pghc.cli.copies import update"}
+
+
+def contents(directory: Path) -> dict[str, bytes]:
+    files = (path for path in directory.rglob("*") if path.is_file() and path.name != RECORD)
+    return {str(path.relative_to(directory)): path.read_bytes() for path in files}
+
+
+def links(page: Path) -> set[str]:
+    return {unquote(target) for target in re.findall(r"\]\(([^)\s]+)\)", page.read_text())}
+
+
+def edit(path: Path) -> None:
+    path.write_bytes(path.read_bytes() + b"\n\n")
+
+
+@pytest.fixture
+def copy(commit: str, released: Path, tmp_path: Path) -> Path:
+    """As the released code makes it."""
+    code = f"from pathlib import Path; from {COPYING[commit]} as copy; copy(Path('copy'), Path(input()), '0.1.0')"
+    subprocess.run(
+        [sys.executable, "-P", "-c", code],
+        input=str(released / "notebooks"),
+        text=True,
+        cwd=tmp_path,
+        env=environment(released),
+        timeout=120,
+        check=True,
+    )
+    assert (tmp_path / "copy/00-tour.ipynb").exists()
+    return tmp_path / "copy"
+
+
+@pytest.fixture
+def fresh(tmp_path: Path) -> dict[str, bytes]:
+    """The files of a new copy."""
+    return contents(find(tmp_path / "fresh").directory)
+
+
+def test_an_untouched_copy_becomes_a_new_one(copy: Path, fresh: dict[str, bytes]) -> None:
+    assert find(copy).start == "README.md"
+    assert contents(copy) == fresh
+    assert not (copy / "pictures").exists()
+
+
+def test_an_edited_lesson_stays_with_all_that_it_needs_and_the_new_ones_arrive(
+    copy: Path, fresh: dict[str, bytes]
+) -> None:
+    edit(copy / "00-tour.ipynb")
+    before = contents(copy)
+    find(copy)
+    after = contents(copy)
+    assert after == before | fresh | {"README.md": after["README.md"]}
+    assert find(copy).new == 0
+    assert contents(copy) == after
+
+
+def test_the_start_page_names_each_earlier_lesson_with_its_successor(copy: Path) -> None:
+    edit(copy / "04-chain.ipynb")
+    (copy / "04-chain (mine).ipynb").write_text("{}")
+    page = copy / find(copy).start
+    assert "| [04-chain](04-chain.ipynb) | [1-core/02-chain](1-core/02-chain.ipynb) |" in page.read_text()
+    assert links(page) == {str(path.relative_to(copy)) for path in copy.rglob("*.ipynb")}
+
+
+def test_an_edited_start_page_stays_and_the_new_one_beside_it_is_opened_each_time(copy: Path) -> None:
+    edit(copy / "README.md")
+    edit(copy / "04-chain.ipynb")
+    mine = (copy / "README.md").read_bytes()
+    start = find(copy).start
+    assert (copy / "README.md").read_bytes() == mine
+    assert {"04-chain.ipynb", "1-core/02-chain.ipynb"} <= links(copy / start)
+    assert find(copy).start == start
+
+
+def test_the_lessons_of_a_checkout_are_opened_as_they_are(released: Path) -> None:
+    for directory in (released / "notebooks", CHECKOUT):
+        before = contents(directory)
+        assert (directory / find(directory).start).exists()
+        assert contents(directory) == before
