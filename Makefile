@@ -25,20 +25,13 @@ demo: ## The whole story in this terminal, in two minutes
 	@scripts/pghc.sh run demo
 
 lab: ## The lessons in JupyterLab, with a running cluster; Ctrl-C stops both
-	@scripts/pghc.sh all lab
+	@scripts/pghc.sh lab lab
 
 watch: ## The live page in your browser; Ctrl-C stops the page and its cluster
-	@scripts/pghc.sh all watch
+	@scripts/pghc.sh lab watch
 
-test: all ## The checks, and all tests but the slow ones, on real servers
-	@$(MAKE) --no-print-directory --jobs 2 check .venv/.warm
+test: check servers ## The checks, and all tests but the slow ones, on real servers
 	$(PYTEST) -m "$(WHICH)" $(TESTS)
-
-# Without this, every process of the first run would compile the same modules and prepare ZooKeeper. The tests report errors
-.venv/.warm: .venv/.installed-all
-	@.venv/bin/python -m pytest --collect-only >/dev/null 2>&1 || true
-	@.venv/bin/python -c 'from pghc.cluster.local.fetch import find_tools; find_tools(print)' 2>/dev/null || true
-	@touch $@
 
 check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/ruff check .
@@ -47,10 +40,10 @@ check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/lint-imports
 	.venv/bin/python scripts/notebooks.py --check
 
-slow: all ## The long tests: losses, random faults, large histories, the installed package, the site
+slow: servers ## The long tests: losses, random faults, large histories, the installed package, the site
 	$(PYTEST) -m "slow and not kind" $(TESTS)
 
-bench: all ## Measure the writers and the limits of this machine
+bench: servers ## Measure the writers and the limits of this machine
 	@.venv/bin/pghc bench
 	@.venv/bin/python -m benchmarks.api
 
@@ -73,6 +66,11 @@ clean: ## Delete your cluster with its data, .venv, and files that tools left
 	@if [ -x .venv/bin/python ]; then .venv/bin/python -m pghc down --purge || true; fi
 	rm -rf .venv .venv-site .venv-course docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
+
+# Fetches Postgres, Java and ZooKeeper where they are missing, so that no test has to wait for that
+.PHONY: servers
+servers: all
+	@.venv/bin/python -m pghc.cluster.local.tools
 
 .PHONY: all
 all: ## Make .venv with all packages. The other targets do this themselves.

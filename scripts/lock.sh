@@ -4,16 +4,13 @@
 # Options go to uv: `scripts/lock.sh --upgrade` takes newer versions, without it only what must change changes.
 set -eu
 cd "$(dirname "$0")/.."
-# jsonschema works without rfc3987-syntax, whose import would delay JupyterLab and each process of the tests by a second
 compile() {
     "${UV:-uv}" pip compile --quiet --universal --python-version 3.11 --generate-hashes \
-        --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh \
-        --no-emit-package rfc3987-syntax --no-emit-package lark --constraint requirements/small.in "$@" pyproject.toml
+        --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh "$@" pyproject.toml
 }
 compile "$@" --all-extras --output-file requirements/all.txt requirements/build.in
-# Our dependencies need these only for what pghc does not use, and each would delay the demo
-unused=$(printf ' --no-emit-package %s' charset-normalizer click fasteners markdown-it-py mdurl platformdirs pygments)
-# shellcheck disable=SC2086
-compile "$@" --constraint requirements/all.txt $unused --output-file requirements/run.txt
+compile "$@" --constraint requirements/all.txt --output-file requirements/run.txt
+compile "$@" --constraint requirements/all.txt --extra servers --output-file requirements/servers.txt
+compile "$@" --constraint requirements/all.txt --extra lab --output-file requirements/lab.txt requirements/build.in
 compile "$@" --constraint requirements/all.txt --extra lab --group course --output-file requirements/course.txt requirements/build.in
 compile "$@" --constraint requirements/run.txt --group site --output-file requirements/site.txt requirements/build.in

@@ -8,7 +8,6 @@ from __future__ import annotations
 import logging
 import os
 import sys
-from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NoReturn
 from uuid import UUID
@@ -139,12 +138,9 @@ def up(
 
     On a running cluster, this restarts stopped servers and restores all links.
     """
-    from pghc.cluster.local.launch import ahead
+    from pghc.cli import servers
 
-    with ahead() if backend == "embedded" else nullcontext():
-        from pghc.cli import servers
-
-        raise typer.Exit(servers.up(topology, durable, backend, directory, json))
+    raise typer.Exit(servers.up(topology, durable, backend, directory, json))
 
 
 @app.command()

@@ -279,7 +279,6 @@ def show(directory: Path | None, fast: bool) -> bool:
         raise BadInput(f"{chosen} exists, and the demo would delete it", "Choose another --dir.")
     interrupts.leaves("the demo's cluster is deleted")
     backend = Embedded(chosen, owner=True)
-    backend.archive = False
     return tell(backend, 0 if fast or not terminal.out.is_terminal else 1)
 
 

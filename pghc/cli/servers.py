@@ -10,7 +10,7 @@ from pghc.cli import interrupts, terminal
 from pghc.cluster import Backend, open_backend, replacing
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
-from pghc.cluster.local.fetch import cache
+from pghc.cluster.surroundings import cache
 from pghc.cluster.topologies import load
 from pghc.errors import BadInput
 from pghc.workload.runs import own_place

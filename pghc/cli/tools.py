@@ -13,7 +13,7 @@ from psycopg import pq
 
 from pghc.cli import interrupts, terminal
 from pghc.cluster import Backend
-from pghc.cluster.local.fetch import find_psql
+from pghc.cluster.local.tools import find_psql
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.cluster.settings import identifier
 from pghc.errors import BadInput, ClusterError
@@ -45,9 +45,7 @@ def psql(cluster: Backend, where: str | None, admin: bool, arguments: Sequence[s
                 f"{node!r} is not a region or a Postgres server", f"Use {', '.join([*topology.names, *servers])}."
             )
         view = cluster.view(servers[node])
-    program = find_psql()
-    if not program:
-        raise ClusterError("psql is not installed", "Install it, or give `pghc env` to another client.")
+    program = find_psql(terminal.note)
     theirs = {option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar}  # for other servers
     others = {name: value for name, value in os.environ.items() if name not in theirs}
     os.execve(program, [program, *arguments], others | _postgres(view, node, admin))  # noqa: S606 (no shell is wanted)

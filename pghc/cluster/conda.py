@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
+import math
 import os
 import platform
 import select
@@ -137,7 +138,7 @@ def _report(name: str, lines: IO[bytes], progress: Callable[[str], None]) -> Non
         line = lines.readline()
         if not line:
             return
-        done_mb, total_mb = (round(int(number) / 1e6) for number in line.split())
+        done_mb, total_mb = (math.ceil(int(number) / 1e6) for number in line.split())
         if reported_at is None:
             progress(f"fetching {name} from conda-forge, {total_mb} MB, once")
             reported_at = time.monotonic()

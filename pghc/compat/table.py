@@ -18,6 +18,53 @@ MOVED: dict[str, dict[str, str]] = {
     # The command line
     #
     # Servers as child processes
+    "pghc.cluster.local.deployment": {
+        "Deployment": "pghc.compat.servers",
+        "MOVE_AWAY": "pghc.cluster.local.readiness",
+        "NO_SPARE_WAL": "pghc.cluster.local.creation",
+        "PATIENCE": "pghc.cluster.local.deployment:PATIENCE_SECONDS",
+        "PORTS": "pghc.cluster.settings",
+        "PortTakenError": "pghc.cluster.local.ports",
+        "SILENCE": "pghc.cluster.local.readiness:SILENCE_SECONDS",
+        "is_free": "pghc.cluster.local.ports",
+        "together": "pghc.cluster.local.processes",
+    },
+    "pghc.cluster.local.fetch": {
+        "NOBODY": "pghc.cluster.local.tools",
+        "OLDEST_JAVA": "pghc.cluster.local.installed",
+        "OLDEST_POSTGRES": "pghc.cluster.local.installed",
+        "OTHER_CACHE": "pghc.cluster.surroundings",
+        "Tools": "pghc.compat.servers",
+        "cache": "pghc.cluster.surroundings",
+        "find_tools": "pghc.compat.servers",
+        REST: "pghc.cluster.local.jars",
+    },
+    "pghc.cluster.local.launch": {"ahead": "pghc.compat.servers"},
+    "pghc.cluster.local.nameless": {"programs_for": "pghc.compat.servers"},
+    "pghc.cluster.local.prepared": {
+        "UNUSED": "pghc.compat.servers",
+        "class_archive": "pghc.compat.servers",
+        "is_whole": "pghc.compat.servers",
+        "keep": "pghc.compat.servers",
+        "output": "pghc.cluster.local.installed",
+    },
+    "pghc.cluster.local.processes": {
+        "Child": "pghc.compat.servers",
+        "FORK_NAME": "pghc.compat.servers",
+        "Guard": "pghc.cluster.guard",
+        "PR_SET_NAME": "pghc.compat.servers",
+    },
+    "pghc.cluster.local.rehearsal": {
+        "ANSWER": "pghc.compat.servers",
+        "OPTIONS": "pghc.compat.servers",
+        "START": "pghc.compat.servers",
+        "list_classes": "pghc.compat.servers",
+        "owned": "pghc.compat.servers",
+    },
+    "pghc.cluster.local.supervisor": {
+        "CLEARING": "pghc.cluster.local.supervisor:CLEARING_SECONDS",
+        "ORDERS": "pghc.cluster.local.supervisor:ORDERS_SECONDS",
+    },
     #
     # Servers on Kubernetes
     "pghc.cluster.kubernetes.manifests": {"main": "pghc.cluster.kubernetes.manifests.__main__"},

@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from dataclasses import replace
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -28,7 +27,7 @@ from clusters import begun
 from waiting import Stalls, eventually, until
 
 from pghc.cluster import BACKENDS, NodeStatus, default_directory, open_backend, probes
-from pghc.cluster.local import deployment, fetch, prepared
+from pghc.cluster.local import ports
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import BadInput, ClusterError, NotRunning
@@ -343,12 +342,12 @@ def test_no_other_cluster_takes_the_port_of_a_server_that_is_down(shared: Embedd
     assert port
     shared.kill("r1-replica-1")
     try:
-        assert deployment.is_free(port), "its own server may listen there"
-        assert not deployment.is_free(port, also_reserved=False)
+        assert ports.is_free(port), "its own server may listen there"
+        assert not ports.is_free(port, also_reserved=False)
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(deployment, "PORTS", range(port, port + 1))
+            patch.setattr(ports, "PORTS", range(port, port + 1))
             with pytest.raises(ClusterError, match=r"no .* free ports"):
-                deployment.choose_ports(shared.topology.nodes)
+                ports.choose_ports(shared.topology.nodes)
     finally:
         shared.up()
 
@@ -544,10 +543,10 @@ def test_a_first_start_that_was_killed_half_way_leaves_nothing(
 ) -> None:
     held = """
         import asyncio
-        from pghc.cluster.local.deployment import Deployment
+        from pghc.cluster.local.creation import Creation
         async def wait(_):
             await asyncio.Event().wait()
-        Deployment.make_mesh = wait
+        Creation.make_mesh = wait
     """
     patch_supervisor(tmp_path, monkeypatch, held)  # it would else be up if this process stood still for a moment
     with starter(directory, owner=False, then="pass") as process:
@@ -575,28 +574,6 @@ def test_links_get_their_delays_if_the_starter_dies_while_it_repairs(stopped: Pa
 replacement.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
     assert subprocess.run([sys.executable, "-c", program, stopped], timeout=200, check=False).returncode == 9
     until("the links have their delays", lambda: has_its_delays(Embedded(stopped)))
-
-
-def test_a_cluster_does_without_damaged_files_in_the_cache(
-    directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    classes = tmp_path / "classes.jsa"
-    classes.write_text("damage")
-    tools = replace(fetch.find_tools(print), cache=tmp_path, classes=classes)  # as if damaged after the check
-    monkeypatch.setattr(fetch, "find_tools", lambda *_, **__: tools)
-    backend = Embedded(directory, small(), owner=True)
-    backend.up()
-    backend.down(purge=True)
-    [kept] = tmp_path.glob("data-*.tar")
-    with open(kept, "rb+") as file:
-        file.seek(kept.stat().st_size // 2)
-        file.write(b"damage")
-    backend.up()
-    assert backend.status().healthy
-    assert prepared.is_whole(kept), "the next cluster has it again"
-    backend.kill("r1-zookeeper")
-    backend.start("r1-zookeeper")
-    assert str(classes) not in " ".join(psutil.Process(node(backend, "r1-zookeeper").pid).cmdline())
 
 
 def test_a_cluster_outlives_its_starter_and_leaves_nothing_when_its_supervisor_is_killed(stopped: Path) -> None:
@@ -674,15 +651,15 @@ def test_a_port_that_is_taken_after_its_choice_is_replaced(
         thief.listen()
         port = thief.getsockname()[1]
         forced = f"""
-            from pghc.cluster.local import deployment
-            choose, free = deployment.choose_ports, deployment.is_free
+            from pghc.cluster.local import deployment, ports
+            choose, free = ports.choose_ports, ports.is_free
             def choose_once(nodes):
                 deployment.choose_ports = choose
                 chosen = choose(nodes)
                 chosen["{name}"]["{service}"] = {port}
                 return chosen
             deployment.choose_ports = choose_once
-            deployment.is_free = lambda port, **options: free(port, **options) or {not seen} and port == {port}
+            ports.is_free = lambda port, **options: free(port, **options) or {not seen} and port == {port}
         """
         patch_supervisor(tmp_path, monkeypatch, forced)
         backend, progress = Embedded(stopped), list[str]()

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from waiting import until
 
-from pghc.cluster.local.fetch import find_tools
+from pghc.cluster.local.tools import find_tools
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/application.md").read_text()

@@ -14,7 +14,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghc.cluster.local import places, prepared, processes
+from pghc.cluster.local import places, processes
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.surroundings import remedy
@@ -197,14 +197,6 @@ def test_down_does_not_end_the_users_own_server_in_a_folder_called_data(tmp_path
     server = python_named("java", tmp_path / "project/data")
     Embedded(tmp_path / "project").down()
     assert server.poll() is None
-
-
-def test_a_file_of_the_cache_keeps_its_exact_time_when_it_is_used(tmp_path):
-    prepared.keep(put(tmp_path / "new"), tmp_path / "a.jar")
-    os.utime(tmp_path / "a.jar", ns=(0, 1_700_000_000_123_456_789))
-    before = (tmp_path / "a.jar").stat().st_mtime_ns
-    assert prepared.is_whole(tmp_path / "a.jar")
-    assert (tmp_path / "a.jar").stat().st_mtime_ns == before
 
 
 def test_a_lack_of_shared_memory_segments_is_not_blamed_on_the_disk():

@@ -526,7 +526,7 @@ def test_every_module_and_file_that_a_script_or_manifest_names_is_there() -> Non
         text = path.read_text(errors="ignore")
         modules |= set(re.findall(r"(?:-m |import |from |args: \[)(pghc(?:\.\w+)+)", text))
         files |= set(re.findall(r"(?<![\w./$}])(?:pghc|cluster|scripts)/[\w/.-]+\.(?:py|toml|sql|sh|md)\b", text))
-    assert {"pghc.cluster.kubernetes.pods", "pghc.cluster.local.fetch"} <= modules
+    assert {"pghc.cluster.kubernetes.pods", "pghc.cluster.local.jars"} <= modules
     assert [module for module in sorted(modules) if not find_spec(module)] == []
     assert "cluster/up.sh" in files
     assert [file for file in sorted(files) if not (ROOT / file).is_file()] == []

@@ -96,3 +96,19 @@ def test_an_active_environment_that_has_the_packages_is_used_and_no_other_is_mad
     done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)
     assert "No embedded cluster runs" in done.stdout, done.stderr
     assert not (checkout / ".venv").exists()
+
+
+@pytest.mark.parametrize(("exit_code", "installs"), [(0, ["run"]), (3, ["run", "servers"])])
+def test_postgres_and_java_come_from_pypi_only_without_conda_forge(
+    checkout: Path, exit_code: int, installs: list[str]
+) -> None:
+    (checkout / "scripts/venv.sh").write_text('#!/bin/sh\necho "$1" >> installs\n')
+    python = checkout / ".venv/bin/python"
+    python.parent.mkdir(parents=True)
+    python.write_text(f'#!/bin/sh\n[ "$2" = pghc ] || exit {exit_code}\necho "$3"\n')
+    python.chmod(0o755)
+    command = ["sh", "scripts/pghc.sh", "run", "demo"]
+    done = subprocess.run(command, cwd=checkout, env={"PATH": os.defpath}, capture_output=True, text=True, check=True)
+    assert done.stdout == "demo\n"
+    assert (checkout / "installs").read_text().split() == installs
+    assert ("from PyPI" in done.stderr) == ("servers" in installs)

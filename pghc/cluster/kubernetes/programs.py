@@ -16,7 +16,7 @@ from threading import Thread
 from typing import IO
 
 from pghc.cluster import Progress
-from pghc.cluster.local.processes import Guard
+from pghc.cluster.guard import Guard
 from pghc.errors import ClusterError
 
 SCRIPTS = Path(__file__).parents[3] / "cluster"

@@ -200,6 +200,13 @@ class ClusterDirectory:
                 return places.own_data(self.directory, Path(str(saved["data"])))
         return places.guess_data(self.directory)
 
+    def data_version(self) -> int | None:
+        """The major version of the Postgres that has written the data; None if there is no data."""
+        with suppress(OSError, ValueError):
+            for path in self.data().glob("*/PG_VERSION"):
+                return int(path.read_text())
+        return None
+
     def purge(self) -> None:
         """Delete the files listed above, and each directory in which nothing else is. Only while `locked`."""
         if not self.holds_cluster():

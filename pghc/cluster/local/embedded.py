@@ -21,10 +21,11 @@ from typing import Any, ClassVar
 from pghc import errors
 from pghc import topology as topologies
 from pghc.cluster import NodeStatus, Progress, Status, changes, losses, replacement, surroundings
-from pghc.cluster.local import fetch, migration, processes
+from pghc.cluster.local import migration, processes
 from pghc.cluster.local.deployment import nodes_to_run
 from pghc.cluster.local.directory import Cluster, ClusterDirectory
 from pghc.cluster.local.launch import launch
+from pghc.cluster.local.tools import find_tools
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkState, LinkStatus
@@ -61,7 +62,7 @@ class Embedded:
 
     name = "embedded"
 
-    #: Whether a first start takes some seconds longer to make the archive of classes that speeds up all later ones.
+    #: Has no effect; released programs may set it.
     archive = True
 
     def __init__(
@@ -129,7 +130,7 @@ class Embedded:
                         self._ask("repaired")
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
-            self.news += migration.carry(older, views, fetch.find_tools(progress), progress)
+            self.news += migration.carry(older, views, find_tools(progress), progress)
 
     def _repair(self, progress: Progress) -> None:
         changed = self._changed_by_hand()
@@ -303,7 +304,7 @@ class Embedded:
         surroundings.check_limits()
         self._files.check_machine()
         self._files.check()
-        tools = fetch.find_tools(progress, archive=self.archive)
+        tools = find_tools(progress, data_version=self._files.data_version())
         if self._files.in_use():  # servers are stopping, or a purge would delete the files written below
             progress("waiting until the earlier servers have ended")
             deadline = time.monotonic() + ANSWER

@@ -6,8 +6,7 @@ import json
 import select
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from typing import Any
 
 from pghc.cluster import surroundings
@@ -15,25 +14,10 @@ from pghc.errors import ClusterError
 
 SUPERVISOR = "pghc.cluster.local.supervisor"
 
-_waiting: list[subprocess.Popen[bytes]] = []
-
-
-@contextmanager
-def ahead() -> Iterator[None]:
-    """Start the process for a `launch` in this block now, so that it loads its modules while the caller does."""
-    surroundings.prepare()
-    try:
-        with suppress(OSError):  # `launch` tries again
-            _waiting.append(_start())
-        yield
-    finally:
-        while _waiting:
-            _end(_waiting.pop())
-
 
 def launch(orders: dict[str, Any], timeout: float) -> None:
     """Start a supervisor, detached from this terminal, and wait until it accepts requests. Raises `ClusterError`."""
-    child = _waiting.pop() if _waiting else _start()
+    child = _start()
     assert child.stdin and child.stdout and child.stderr  # noqa: PT018  # for the type checker
     try:
         with suppress(BrokenPipeError):

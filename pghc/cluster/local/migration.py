@@ -22,7 +22,7 @@ from uuid import uuid4
 from pghc.chain import ROOT, Row, link
 from pghc.cluster import Progress, topologies
 from pghc.cluster.local.directory import ClusterDirectory, lock_within
-from pghc.cluster.local.fetch import Tools
+from pghc.cluster.local.tools import Tools
 from pghc.errors import ClusterError
 from pghc.sequencer import Sequencer
 from pghc.store import Cursor, Primary, Store
@@ -149,8 +149,7 @@ def _dump(data: Path, target: Path, tools: Tools) -> Path:
     Postgres' single-user mode listens nowhere, replicates nothing and ends with its input, so also with this process.
     """
     quoted = str(target).replace("'", "''")
-    command = [tools.postgres / "postgres", "--single", "-c", "exit_on_error=on", "-D", data, "pghc"]
-    who = {} if tools.uid is None else {"user": tools.uid, "group": tools.uid, "extra_groups": []}
+    command: list[str | Path] = [tools.postgres / "postgres", "--single", "-c", "exit_on_error=on", "-D", data, "pghc"]
     done = subprocess.run(
         command,
         input=" ".join(_COPY.format(quoted).split()).encode() + b"\n",
@@ -159,7 +158,9 @@ def _dump(data: Path, target: Path, tools: Tools) -> Path:
         capture_output=True,
         timeout=DUMP,
         check=False,
-        **who,  # type: ignore[call-overload]
+        user=tools.uid,
+        group=tools.uid,
+        extra_groups=None if tools.uid is None else [],
     )
     if done.returncode:
         raise ClusterError(f"the chain in {data} could not be read: {done.stderr.decode(errors='replace')[-500:]}")

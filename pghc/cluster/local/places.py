@@ -27,7 +27,7 @@ _OUTSIDE_NAME = re.compile(r"data-[0-9a-f]{16}(?P<mark>-[0-9a-f]{8})?")
 #: Each region has one of these in data/ and in logs/ before it has any other file there.
 _REGION = re.compile(r"(?P<region>.+)(-zookeeper(\.log)?|\.pg_service\.conf)")
 _OF_REGION = r"(-(primary|replica-\d+)(\.new|\.log)?|-zookeeper(\.log)?|-api\.(json|log)|\.pg_service\.conf)"
-_SHARED = r"passwords(\.sql)?|initdb-password|template(\.log)?|supervisor\.log|pghc-programs-\w+"
+_SHARED = r"passwords(\.sql)?|initdb-(password|users|groups)|template(\.log)?|supervisor\.log|pghc-programs-\w+"
 
 
 def for_new_data(directory: Path) -> Path:

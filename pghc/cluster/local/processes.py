@@ -9,29 +9,21 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
-import gc
-import importlib
 import os
-import runpy
 import signal
 import subprocess
 import sys
 import time
-import traceback
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Protocol
+from typing import IO, Any
 
 import psutil
 
-from pghc.cluster.guard import Guard as Guard
-
-PR_SET_PDEATHSIG, PR_SET_NAME = 1, 15
-#: The name of a fork in `ps -e`. Its command line remains the supervisor's.
-FORK_NAME = "pghc-api"
+PR_SET_PDEATHSIG = 1
 IPC_RMID = 0
 _libc = ctypes.CDLL(None, use_errno=True) if sys.platform == "linux" else None
 
@@ -53,15 +45,6 @@ class Command:
         return str(self.argv[2]) if python else ""
 
 
-class Child(Protocol):
-    """A started process: `subprocess.Popen`, or a fork of this process."""
-
-    pid: int
-    returncode: int | None
-
-    def poll(self) -> int | None: ...
-
-
 @dataclass(eq=False)
 class Process:
     """A started command, with the beginning of its output in the log."""
@@ -69,7 +52,7 @@ class Process:
     command: Command
     log: Path
     log_begin: int
-    popen: Child
+    popen: subprocess.Popen[bytes]
     ended: asyncio.Event = field(default_factory=asyncio.Event)
     paused: bool = False
 
@@ -98,7 +81,6 @@ class Processes:
 
     def __init__(self) -> None:
         self._living: set[Process] = set()
-        self._preloaded: set[str] = set()
         asyncio.get_running_loop().add_signal_handler(signal.SIGCHLD, self._reap)
 
     @property
@@ -106,25 +88,13 @@ class Processes:
         return list(self._living)
 
     def preload(self, module: str) -> None:
-        """Import ``module``, so that each ``python -m module`` is started as a fork that shares its pages.
-
-        Three API nodes then need half the memory. A fork keeps this process's environment. Raises `ImportError`.
-        """
-        if _libc:  # elsewhere, forking without exec is not safe
-            gc.disable()  # imports leave little garbage
-            try:
-                importlib.import_module(module)
-            finally:
-                gc.enable()
-            gc.freeze()  # else a collection in the child would copy every page
-            self._preloaded.add(module)
+        """Does nothing; released programs may call it."""
 
     def start(self, command: Command, log: Path) -> Process:
         """Raises `OSError`."""
-        begin_child = _Fork if command.module in self._preloaded else _execute
         with appending(log) as file:
             begin = file.tell()
-            process = Process(command, log, begin, begin_child(command, file.fileno()))
+            process = Process(command, log, begin, _execute(command, file.fileno()))
         self._living.add(process)
         return process
 
@@ -158,9 +128,8 @@ class Processes:
                 process.ended.set()
 
 
-def _execute(command: Command, log: int) -> Child:
-    as_user = {"user": command.uid, "group": command.uid, "extra_groups": []} if command.uid is not None else {}
-    child: Child = subprocess.Popen(
+def _execute(command: Command, log: int) -> subprocess.Popen[bytes]:
+    return subprocess.Popen(
         command.argv,
         cwd=command.cwd,
         env=command.env,
@@ -169,48 +138,20 @@ def _execute(command: Command, log: int) -> Child:
         stderr=subprocess.STDOUT,
         start_new_session=True,
         preexec_fn=_die_with(os.getpid()),  # safe: this process has one thread
-        **as_user,  # type: ignore[call-overload]
+        user=command.uid,
+        group=command.uid,
+        extra_groups=None if command.uid is None else [],
     )
-    return child
 
 
-class _Fork:
-    """A fork of this process that runs ``python -m module`` with its own log and no other open file."""
-
-    def __init__(self, command: Command, log: int) -> None:
-        self.returncode: int | None = None
-        parent = os.getpid()
-        self.pid = os.fork()
-        if self.pid:
-            return
-        try:
-            os.setsid()
-            _die_with(parent)()
-            os.chdir(command.cwd)
-            os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-            os.dup2(log, 1)
-            os.dup2(log, 2)
-            os.closerange(3, os.sysconf("SC_OPEN_MAX"))  # the parent's event loop and its sockets
-            signal.set_wakeup_fd(-1)
-            for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGHUP):
-                signal.signal(number, signal.SIG_DFL)
-            signal.signal(signal.SIGINT, signal.default_int_handler)
-            if _libc:
-                _libc.prctl(PR_SET_NAME, FORK_NAME.encode(), 0, 0, 0)
-            sys.argv = [str(each) for each in command.argv[2:]]
-            runpy.run_module(command.module, run_name="__main__", alter_sys=True)
-        except BaseException:
-            traceback.print_exc()
-            sys.stderr.flush()
-        finally:  # never return into the parent's frames
-            os._exit(1)
-
-    def poll(self) -> int | None:
-        if self.returncode is None:
-            pid, status = os.waitpid(self.pid, os.WNOHANG)
-            if pid:
-                self.returncode = os.waitstatus_to_exitcode(status)
-        return self.returncode
+async def together(coroutines: Iterable[Coroutine[Any, Any, None]]) -> None:
+    """Run all in parallel. The first failure cancels the others and is raised."""
+    try:
+        async with asyncio.TaskGroup() as tasks:
+            for each in coroutines:
+                tasks.create_task(each)
+    except BaseExceptionGroup as failures:
+        raise failures.exceptions[0] from None
 
 
 async def _all_ended(processes: Sequence[Process]) -> None:
@@ -321,7 +262,7 @@ def _works_below(process: psutil.Process, data: Path) -> bool:
     """Whether it is one of our servers, and not a shell in that directory."""
     with suppress(psutil.Error):
         name = (process.info["name"] or "").lower()  # "Python" on macOS
-        ours = name in ("postgres", "java", FORK_NAME)
+        ours = name in ("postgres", "java")
         ours = ours or (name.startswith("python") and "pghc.api" in process.cmdline())
         return ours and process.status() != psutil.STATUS_ZOMBIE and Path(process.cwd()).is_relative_to(data)
     return False

@@ -30,11 +30,15 @@ import psutil
 
 from pghc import errors
 from pghc.cluster import State, losses
+from pghc.cluster.guard import Guard
 from pghc.cluster.local import places, processes
-from pghc.cluster.local.deployment import Deployment, PortTakenError, is_free, together
+from pghc.cluster.local.creation import Creation
+from pghc.cluster.local.deployment import LocalDeployment
 from pghc.cluster.local.directory import BEAT_SECONDS, Cluster, ClusterDirectory, lock_within
-from pghc.cluster.local.fetch import Tools
-from pghc.cluster.local.processes import Guard, Process, Processes
+from pghc.cluster.local.ports import PortTakenError, is_free
+from pghc.cluster.local.processes import Process, Processes, together
+from pghc.cluster.local.readiness import Readiness
+from pghc.cluster.local.tools import Tools
 from pghc.cluster.surroundings import remedy
 from pghc.cluster.wan import Wan
 from pghc.errors import BadInput, ClusterError, PghcError
@@ -44,21 +48,29 @@ Say = Callable[[str], None]
 
 #: Attempts to start if another program takes one of the chosen ports.
 ATTEMPTS = 3
-#: Seconds to wait for the request `up`, and for an earlier supervisor or its guard to end its servers.
-ORDERS, CLEARING = 15.0, 25.0
+#: How long to wait for the request `up`.
+ORDERS_SECONDS = 15.0
+#: How long an earlier supervisor or its guard may take to end its servers.
+CLEARING_SECONDS = 25.0
 
 
 class Supervisor:
     def __init__(self, files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard) -> None:
-        self._files, self._cluster, self._tools, self._guard = files, cluster, tools, guard
+        self._files = files
+        self._cluster = cluster
+        self._tools = tools
+        self._guard = guard
         self._processes = Processes()
         self._servers: dict[str, Process] = {}
-        self._deployment = Deployment(cluster, tools, self._processes, files.logs)
+        self._deployment = LocalDeployment(cluster, tools, self._processes, files.logs)
+        self._creation = Creation(self._deployment, cluster, tools, self._processes, files.logs)
+        self._readiness = Readiness(self._deployment)
         self._wan: Wan | None = None
         self._key = secrets.token_urlsafe(32)
         self._port = 0
         self._up_seconds: float | None = None
-        self._busy, self._copying = asyncio.Lock(), asyncio.Lock()
+        self._busy = asyncio.Lock()
+        self._copying = asyncio.Lock()
         self._rebuilding: str | None = None  # the server whose data is being copied
         self._starting: asyncio.Task[Any] | None = None
         self._repairing = False
@@ -90,7 +102,8 @@ class Supervisor:
     async def up(self, say: Say, repairs: bool = False) -> dict[str, Any]:
         """If the client ``repairs`` after a start, links have no delay until it has `repaired` or has ended."""
         async with self._busy:
-            begin, new = time.monotonic(), not self._cluster.complete
+            begin = time.monotonic()
+            new = not self._cluster.complete
             if self._wan is None:
                 await self._cold_start(say)
                 self._repairing = True
@@ -153,7 +166,8 @@ class Supervisor:
         Until it is part of a quorum, the others are split into two halves that are cut off from each other. Neither
         can elect a leader without it. If a server has lost its data, it cannot vote, and no link is cut.
         """
-        wan, deployment = self._running_wan(), self._deployment
+        wan = self._running_wan()
+        deployment = self._deployment
         first, *others = self._of_role("zookeeper")
         whole = all(map(deployment.remembers, (first, *others)))
         halves = product(others[::2], others[1::2]) if whole else ()
@@ -169,8 +183,8 @@ class Supervisor:
     async def _start_databases(self, say: Say, *, new: bool) -> None:
         """Start the Postgres servers and API nodes; of a ``new`` cluster, make the data first."""
         deployment = self._deployment
-        making = [deployment.make_postgres()] if new else []
-        await together([*making, deployment.preload()])  # initdb works while this process imports the API
+        if new:
+            await self._creation.make_postgres()
         say("starting Postgres: primaries and replicas")
         for node in self._databases():
             deployment.configure_postgres(node)
@@ -179,7 +193,7 @@ class Supervisor:
             self._start(node)
         if new:
             await self._wait_for_nodes(primaries)
-            await deployment.make_slots()
+            await self._creation.make_slots()
         for node in self._databases():
             if node not in primaries:
                 self._start(node)
@@ -187,7 +201,7 @@ class Supervisor:
         await self._wait_for("primary", "replica")
         if new:
             say("connecting the primaries with each other")
-            await deployment.make_mesh()
+            await self._creation.make_mesh()
 
     async def _heal(self, say: Say) -> None:
         assert self._wan
@@ -217,7 +231,7 @@ class Supervisor:
 
     async def _end_if_it_hangs(self, node: Node, say: Say) -> None:
         process = self._servers.get(node.name)
-        if process and process.running and not await self._deployment.answers(node):
+        if process and process.running and not await self._readiness.answers(node):
             say(f"{node.name} runs and does not answer: ending it")
             await processes.kill(process)
 
@@ -292,7 +306,8 @@ class Supervisor:
         return runs
 
     async def appoint(self, _: Say, region: str, node: str) -> None:
-        deployment, wan = self._deployment, self._running_wan()
+        deployment = self._deployment
+        wan = self._running_wan()
         former = deployment.primaries[region]
         if former != node:
             await self.retire(_, former)
@@ -384,8 +399,6 @@ class Supervisor:
         for port in self._deployment.ports[node.name].values():
             if not is_free(port):
                 raise PortTakenError(node, port)
-        if node.role == "zookeeper" and node.name in self._servers:
-            self._deployment.check_archive()
         if node.role == "zookeeper" and not (self._deployment.data / node.name).exists():
             self._deployment.configure(self._running_wan())
         try:
@@ -409,17 +422,19 @@ class Supervisor:
         )
 
     async def _wait_for_nodes(self, nodes: list[Node]) -> None:
-        waits = []
-        for node in nodes:
-            deployment = self._deployment
-            waiting = {"zookeeper": deployment.wait_for_zookeeper, "api": deployment.wait_for_api}
-            wait = waiting.get(node.role, deployment.wait_for_postgres)
-            waits.append(wait(node, self._servers[node.name]))
-        await together(waits)
+        await together(self._wait_for_node(node, self._servers[node.name]) for node in nodes)
+
+    async def _wait_for_node(self, node: Node, process: Process) -> None:
+        if node.role == "zookeeper":
+            await self._readiness.wait_for_zookeeper(node, process)
+        elif node.role == "api":
+            await self._readiness.wait_for_api(node, process)
+        else:
+            await self._readiness.wait_for_postgres(node, process)
 
     async def _wait_for_streams(self, *, between_regions: bool = True) -> None:
         running = [node.name for node in self._deployment.nodes if self._runs(node)]
-        wait = partial(self._deployment.wait_for_streams, running=running, between_regions=between_regions)
+        wait = partial(self._readiness.wait_for_streams, running=running, between_regions=between_regions)
         await together(map(wait, self._cluster.topology.names))
 
     async def _stop_servers(self) -> None:
@@ -444,7 +459,7 @@ class Supervisor:
         self._port = server.sockets[0].getsockname()[1]
         self._remember()
         ready({"port": self._port})
-        loop.call_later(ORDERS, lambda: None if self._wan or self._starting else self._ending.set())
+        loop.call_later(ORDERS_SECONDS, lambda: None if self._wan or self._starting else self._ending.set())
         while not self._ending.is_set():
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._ending.wait(), BEAT_SECONDS)
@@ -563,7 +578,7 @@ def main() -> None:
 
 def _hold(lock: IO[str], files: ClusterDirectory) -> bool:
     """Get the lock, or return False when another supervisor runs. One that is stopping keeps the lock for a while."""
-    deadline = time.monotonic() + CLEARING
+    deadline = time.monotonic() + CLEARING_SECONDS
     while time.monotonic() < deadline:
         if lock_within(0, lock):
             return True

@@ -1,0 +1,145 @@
+"""Waits until a started server answers, and says why if it does not."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
+
+import psycopg
+
+from pghc.cluster import bootstrap, settings
+from pghc.cluster.local.deployment import PATIENCE_SECONDS, LocalDeployment, tail
+from pghc.cluster.local.ports import PortTakenError
+from pghc.cluster.local.processes import Process
+from pghc.cluster.probes import ask_api, ask_zookeeper
+from pghc.cluster.settings import first_service
+from pghc.cluster.surroundings import remedy
+from pghc.errors import ClusterError
+from pghc.topology import Node
+
+__all__ = ["Readiness"]
+
+#: A running server hangs if it is silent for this long.
+SILENCE_SECONDS = 10.0
+
+MOVE_AWAY = (
+    "If its data is damaged, move {} elsewhere: `pghc up` then starts the other servers, and `pghc status` names the "
+    "command that copies the data from them."
+)
+
+
+class Readiness:
+    def __init__(self, deployment: LocalDeployment) -> None:
+        self._deployment = deployment
+
+    async def answers(self, node: Node) -> bool:
+        """Whether the server sends any answer within `SILENCE_SECONDS`, even that it is starting or has no quorum."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(SILENCE_SECONDS):
+                while not await self._says_anything(node):
+                    await asyncio.sleep(0.2)
+                return True
+        return False
+
+    async def _says_anything(self, node: Node) -> bool:
+        at = self._deployment.address(node.name, first_service(node.role))
+        try:
+            match node.role:
+                case "zookeeper":
+                    return bool(await ask_zookeeper(at, "srvr"))
+                case "api":
+                    return bool(await ask_api(at))
+            async with self._deployment.connection(node):
+                return True
+        except psycopg.OperationalError as error:
+            return "starting up" in str(error) or "shutting down" in str(error)
+        except (OSError, ValueError):
+            return False
+
+    async def wait_for_postgres(self, node: Node, process: Process, database: str = settings.DATABASE) -> None:
+        """Wait until it answers queries. Raises `ClusterError` with the end of its log."""
+
+        async def answers() -> bool:
+            try:
+                async with asyncio.timeout(5), self._deployment.connection(node, database) as connection:
+                    await connection.execute("select 1")
+            except (psycopg.Error, TimeoutError):
+                return False
+            return True
+
+        await self._wait(node, process, answers, "does not accept connections")
+
+    async def wait_for_zookeeper(self, node: Node, process: Process, *, quorum: bool = True) -> None:
+        """Wait until it leads or follows a quorum; without ``quorum``, only until it looks for one."""
+
+        async def answers() -> bool:
+            with suppress(OSError, TimeoutError):
+                async with asyncio.timeout(2):
+                    answer = await ask_zookeeper(self._deployment.address(node.name, "client"), "srvr")
+                    return "Mode: " in answer or (not quorum and bool(answer))
+            return False
+
+        await self._wait(node, process, answers, "has not joined a quorum" if quorum else "does not answer")
+
+    async def wait_for_api(self, node: Node, process: Process) -> None:
+        """Wait until it answers and can read from a server of its region."""
+
+        async def answers() -> bool:
+            with suppress(OSError, ValueError, TimeoutError):
+                async with asyncio.timeout(2):
+                    return bool((await ask_api(self._deployment.address(node.name, "http"))).get("reads"))
+            return False
+
+        await self._wait(node, process, answers, "is not ready")
+
+    async def _wait(self, node: Node, process: Process, answers: Callable[[], Awaitable[bool]], missing: str) -> None:
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + PATIENCE_SECONDS
+        pause = 0.02
+        while not await answers():
+            log = process.written() if process.running else self._deployment.last_words(process)
+            port = next((p for p in self._deployment.ports[node.name].values() if _says_taken(log, p)), None)
+            if port:
+                raise PortTakenError(node, port)
+            if not process.running:
+                raise ClusterError(
+                    f"{node.name} did not start (exit code {process.exit_code}); the end of its log:\n{tail(log)}",
+                    remedy(log) or ("" if node.role == "api" else MOVE_AWAY.format(self._deployment.data / node.name)),
+                    node=node.name,
+                )
+            if loop.time() > deadline:
+                raise ClusterError(
+                    f"{node.name} {missing} after {PATIENCE_SECONDS:g} s; the end of its log:\n{tail(log)}",
+                    "Is a link cut, or another server down? `pghc status` shows it.",
+                    node=node.name,
+                )
+            await asyncio.sleep(pause)
+            pause = min(1.5 * pause, 0.08)  # each question slows down the starting servers
+
+    async def wait_for_streams(self, region: str, running: Collection[str], *, between_regions: bool = True) -> None:
+        """Wait until every running replica and every other running primary reads this region's primary."""
+        node = self._deployment.topology.node(self._deployment.primaries[region])
+        if node.name not in running:
+            return
+        others = self._deployment.primaries.values() if between_regions else ()
+        readers = {*self._deployment.topology.region(region).databases, *others} - {node.name}
+        expected = len(readers & {*running})
+        async with self._deployment.connection(node) as connection:
+            deadline = asyncio.get_running_loop().time() + PATIENCE_SECONDS
+            while True:
+                if (streams := await bootstrap.streams(connection, replicas_only=not between_regions)) >= expected:
+                    return
+                if asyncio.get_running_loop().time() > deadline:
+                    raise ClusterError(
+                        f"{node.name}: {streams} of {expected} readers of its log came within {PATIENCE_SECONDS:g} s",
+                        "The servers' logs say why.",
+                        node=node.name,
+                    )
+                await asyncio.sleep(0.05)
+
+
+def _says_taken(log: str, port: int) -> bool:
+    return str(port) in log and any(
+        sign in log for sign in ("Address already in use", "could not bind", "BindException")
+    )

@@ -1,0 +1,166 @@
+"""Installing from a conda channel, by the real py-rattler. The channel is on loopback and has one small package."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import os
+import socket
+import subprocess
+import tarfile
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import psutil
+import pytest
+from rattler import Subdir
+from waiting import until
+
+from pghc.cluster import conda, surroundings
+
+PACKAGE = "where-1-0.tar.bz2"
+PLACEHOLDER = "/opt/placeholder"
+
+
+def package() -> bytes:
+    """Its program prints the folder that it was installed for."""
+    program = {"_path": "bin/where", "path_type": "hardlink", "file_mode": "text", "prefix_placeholder": PLACEHOLDER}
+    files = {
+        "bin/where": f"#!/bin/sh\necho '{PLACEHOLDER}'\n",
+        "info/index.json": json.dumps({"name": "where", "version": "1", "build": "0", "build_number": 0}),
+        "info/paths.json": json.dumps({"paths_version": 1, "paths": [program]}),
+    }
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w:bz2") as archive:
+        for name, text in files.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(text)
+            member.mode = 0o755
+            archive.addfile(member, io.BytesIO(text.encode()))
+    return content.getvalue()
+
+
+class Channel(ThreadingHTTPServer):
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Request)
+        content = package()
+        record = {"name": "where", "version": "1", "build": "0", "build_number": 0, "depends": [], "timestamp": 1}
+        record |= {"size": len(content), "sha256": hashlib.sha256(content).hexdigest()}
+        self.files = {
+            "/noarch/repodata.json": b'{"packages": {}}',
+            f"/{Subdir.current()}/repodata.json": json.dumps({"packages": {PACKAGE: record}}).encode(),
+            f"/{Subdir.current()}/{PACKAGE}": content,
+        }
+        self.downloads = 0
+        self.delivers = threading.Event()
+        self.delivers.set()
+
+
+class Request(BaseHTTPRequestHandler):
+    server: Channel
+
+    def do_HEAD(self) -> None:
+        self.send_response(200 if self.path in self.server.files else 404)
+        self.send_header("Content-Length", str(len(self.server.files.get(self.path, b""))))
+        self.end_headers()
+
+    def do_GET(self) -> None:
+        if self.path.endswith(PACKAGE):
+            self.server.downloads += 1
+            self.server.delivers.wait(120)
+        with suppress(OSError):  # the installer was interrupted
+            self.do_HEAD()
+            self.wfile.write(self.server.files.get(self.path, b""))
+
+
+@pytest.fixture
+def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Channel]:
+    monkeypatch.setattr(surroundings, "cache", lambda: tmp_path / "my cache")
+    for name in surroundings.NETWORK:
+        monkeypatch.delenv(name, raising=False)
+    with Channel() as channel:
+        monkeypatch.setenv("PGHC_CONDA_CHANNEL", f"http://127.0.0.1:{channel.server_port}")
+        threading.Thread(target=channel.serve_forever, daemon=True).start()
+        yield channel
+        channel.delivers.set()
+        channel.shutdown()
+
+
+def installers() -> list[psutil.Process]:
+    found = []
+    for child in psutil.Process().children():
+        with suppress(psutil.Error):
+            if "pghc.cluster.conda_installer" in child.cmdline():
+                found.append(child)
+    return found
+
+
+def test_a_program_is_fetched_once_knows_its_place_and_is_open_to_all_users(channel: Channel) -> None:
+    said: list[str] = []
+    umask = os.umask(0o077)
+    try:
+        programs = conda.install("Where", ["where=1"], said.append)
+    finally:
+        os.umask(umask)
+    assert subprocess.check_output([programs / "where"], text=True) == f"{programs.parent}\n"
+    assert all(path.stat().st_mode & 0o005 == 0o005 for path in (programs.parent, programs, programs / "where"))
+    assert "fetching Where from conda-forge, 1 MB, once" in said
+    assert conda.install("Where", ["where=1"], pytest.fail) == programs
+    assert channel.downloads == 1
+
+
+def test_the_second_of_two_installations_waits_and_fetches_nothing(channel: Channel) -> None:
+    channel.delivers.clear()
+    said: list[str] = []
+    with ThreadPoolExecutor(2) as pool:
+        both = [pool.submit(conda.install, "Where", ["where"], said.append) for _ in range(2)]
+        until("one waits", lambda: any("another process" in line for line in said))
+        channel.delivers.set()
+    assert both[0].result() == both[1].result()
+    assert said.count("looking for Where on conda-forge") == 1
+
+
+def test_ctrl_c_leaves_no_process_and_no_folder_and_the_next_try_succeeds(channel: Channel) -> None:
+    def interrupt(line: str) -> None:
+        if line.startswith("fetching"):
+            until("the download has begun", lambda: channel.downloads > 0)
+            assert installers()
+            raise KeyboardInterrupt
+
+    channel.delivers.clear()
+    with pytest.raises(KeyboardInterrupt):
+        conda.install("Where", ["where"], interrupt)
+    assert not installers()
+    assert not conda.folder("Where", ["where"]).exists()
+    channel.delivers.set()
+    assert (conda.install("Where", ["where"], print) / "where").exists()
+
+
+def test_a_package_that_was_changed_on_its_way_is_refused(channel: Channel) -> None:
+    channel.files[f"/{Subdir.current()}/{PACKAGE}"] += b"more"
+    with pytest.raises(conda.NotFetched, match=r"(?i)hash|sha256"):
+        conda.install("Where", ["where"], print)
+    assert not conda.folder("Where", ["where"]).exists()
+
+
+def test_a_channel_that_falls_silent_is_given_up(channel: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(conda, "SILENCE_SECONDS", 2)
+    channel.delivers.clear()
+    with pytest.raises(conda.NotFetched, match="has sent nothing"):
+        conda.install("Where", ["where"], print)
+    assert not installers()
+
+
+def test_without_a_network_the_error_has_the_cause_and_a_remedy(
+    channel: Channel, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("PGHC_CONDA_CHANNEL", f"http://127.0.0.1:{closed.getsockname()[1]}")
+        with pytest.raises(conda.NotFetched, match=r"(?s)refused.*HTTPS_PROXY"):
+            conda.install("Where", ["where"], print)
