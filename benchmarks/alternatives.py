@@ -1,7 +1,7 @@
 """Alternatives to the lab's writers: one primary for all regions, or compare-and-set of the chain's end.
 
 Each is a writer with a ``write``, so it gets the same clients, processes and queue as `causal`. Each stores its entries
-with their request ids. None deduplicates retries. `benchmarks.etcd` has the third alternative.
+with their request ids. None deduplicates retries. `benchmarks.etcd_writer` has the third alternative.
 """
 
 from __future__ import annotations

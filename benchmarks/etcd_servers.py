@@ -1,4 +1,4 @@
-"""Three members of etcd for `benchmarks.etcd`: on loopback, and without passwords, as they hold only its chain.
+"""Three members of etcd for the benchmark: on loopback, and without passwords, as they hold only its chain.
 
 All members dial a member at the same address, so the links to it cannot have different delays. Instead, each member has
 one delay for everything that is sent to it. With three regions, these delays can be chosen so that every round trip is

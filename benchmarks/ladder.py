@@ -37,7 +37,7 @@ from pghc.workload import chains, runs
 from pghc.workload.clients import Settings
 from pghc.writers import open_writer
 
-from . import alternatives, etcd, etcd_servers, transactions
+from . import alternatives, etcd_servers, etcd_writer, transactions
 from .alternatives import run_sql
 
 
@@ -251,8 +251,9 @@ class Bench:
             with alternatives.one_primary(self.views, self.topology.central):
                 run = self.run(f"{alternatives.__name__}:OnePrimary", clients)
             return self.line(name, clients, run, self.verdict(run.appends + run.unknown))
-        view, kind = self.views[self.leader], etcd.Etcd if name == ETCD else alternatives.ZooKeeper
-        with etcd.members(view) if name == ETCD else nullcontext():
+        view = self.views[self.leader]
+        kind = etcd_writer.Etcd if name == ETCD else alternatives.ZooKeeper
+        with etcd_writer.members(view) if name == ETCD else nullcontext():
             run = self.run(f"{kind.__module__}:{kind.__name__}", clients)
             with kind(view) as stored:
                 return self.line(name, clients, run, stored.verdict(run.appends))

@@ -17,7 +17,8 @@ import psutil
 from playwright.sync_api import Page, sync_playwright
 
 from benchmarks.growth import memory
-from pghc.cluster import Backend, open_backend
+from pghc.cluster import Backend
+from pghc.cluster.backends import open_backend
 from pghc.cluster.local.embedded import Embedded
 from pghc.live import show
 from pghc.live.page import Server

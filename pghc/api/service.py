@@ -11,7 +11,6 @@ from contextlib import ExitStack, suppress
 from typing import Any
 
 from pghc.api.metrics import Metrics
-from pghc.api.reads import NeverGiven as NeverGiven
 from pghc.api.reads import Reads
 from pghc.chain import Row
 from pghc.errors import ClusterError, Indefinite, PghcError, Unavailable

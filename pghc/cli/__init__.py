@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import gc
 import sys
 from typing import NoReturn
 
+from pghc.cli import encodings, interrupts
+
 
 def main() -> NoReturn:
-    """Run the command line. Its modules take a moment to load, and Ctrl-C is heard from the first."""
-    from pghc.cli import encodings, interrupts
-
+    """Run the command line. The commands take a moment to import, so Ctrl-C is handled before that."""
     interrupts.install()
     encodings.adapt()
-    gc.set_threshold(50_000)  # imports create many objects and little garbage
     try:
         with interrupts.held():  # an exception amid an import may become another one
             from pghc.cli import commands
@@ -23,4 +21,3 @@ def main() -> NoReturn:
         sys.exit(interrupts.code)
     finally:
         interrupts.finish()
-        gc.freeze()  # else Python searches all objects for garbage before it ends

@@ -6,10 +6,14 @@ import re
 import shlex
 import sys
 from errno import EDQUOT, ENOSPC
+from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 
+import psycopg
+
+from pghc.cluster.changes import REMEDY
 from pghc.errors import ClusterError
-from pghc.live.elsewhere import program as program
+from pghc.live.elsewhere import program
 
 #: The options that chose this command's cluster, as they were given on the command line.
 aim: dict[str, str] = {}
@@ -18,19 +22,15 @@ aim: dict[str, str] = {}
 def aimed(text: str) -> str:
     """``text`` with each `pghc ...` in it made complete: how the program is called here, and which cluster is meant."""
 
-    def complete(found: re.Match[str]) -> str:
+    def with_options(found: re.Match[str]) -> str:
         options = [f" {option} {shlex.quote(value)}" for option, value in aim.items() if option not in found[1]]
         return f"`{program()} {found[1]}{''.join(options)}`"
 
-    return re.sub(r"`pghc ([^`]*)`", complete, text)
+    return re.sub(r"`pghc ([^`]*)`", with_options, text)
 
 
 def unexpected(error: Exception) -> ClusterError:
     """The message for an error that no command has handled. Not all of them are defects of ours."""
-    import psycopg
-
-    from pghc.cluster.changes import REMEDY
-
     if isinstance(error, psycopg.ProgrammingError | psycopg.InternalError | psycopg.IntegrityError) and error.sqlstate:
         return ClusterError(
             f"Postgres refused a statement: {error.diag.message_primary}",
@@ -44,8 +44,6 @@ def unexpected(error: Exception) -> ClusterError:
 
 def lacking(what: str, error: ImportError, extra: str) -> ClusterError:
     """The error for a package of the optional group ``extra`` that is not installed."""
-    from importlib.metadata import PackageNotFoundError, distribution
-
     try:
         distribution("pghc")
     except PackageNotFoundError:  # the environment of `make demo`

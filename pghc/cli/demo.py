@@ -19,13 +19,13 @@ from rich.text import Text
 
 from pghc.chain import Row
 from pghc.cli import interrupts, terminal
-from pghc.cli.advice import program
 from pghc.cli.terminal import colour, rows_table
 from pghc.cluster import Backend, default_directory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.surroundings import place
 from pghc.errors import BadInput
 from pghc.lab.database import Database
+from pghc.live.elsewhere import program
 from pghc.store import Primary
 from pghc.topology import View
 from pghc.verify.checker import Verdict

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from uuid import UUID, uuid4
 
 from pghc.chain import Row
-from pghc.cli import interrupts, terminal
+from pghc.cli import advice, interrupts, terminal
 from pghc.cluster import Backend
 from pghc.errors import Indefinite, PghcError, Unavailable
 from pghc.store import Primary, Store
@@ -20,6 +20,7 @@ from pghc.writers import open_writer, writer_class
 
 #: Seconds after which to look for entries that arrived before their predecessors: these send no notification.
 LATE = 0.5
+#: Most entries that `tail` reads at once.
 ALL = 1_000_000
 #: The writer that needs no ZooKeeper, so it also appends when nothing can say who else uses the chain.
 ALONE = "naive"
@@ -42,7 +43,7 @@ def append(
     writer_class(writer, "__init__", "append", "__enter__", "__exit__")
     view = view_of(cluster, region)
     request = str(request_id or uuid4())
-    again = terminal.aimed(f"`pghc append --region {view.region} --writer {writer} --request-id {request}`")
+    again = advice.aimed(f"`pghc append --region {view.region} --writer {writer} --request-id {request}`")
     interrupts.leaves(f"the append may have happened, or may yet happen. To retry the same append: {again}")
     sent = threading.Event()
     ended: list[int] = []  # the exit code, once there is an answer

@@ -6,8 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from pghc.cli import interrupts, terminal
-from pghc.cli.outputs import check_distinct, check_plain
-from pghc.cli.outputs import check_writable as check_writable
+from pghc.cli.outputs import check_distinct, check_plain, check_writable
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError
 from pghc.faults.trials import trial

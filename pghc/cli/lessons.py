@@ -8,7 +8,7 @@ import sysconfig
 from pathlib import Path
 
 from pghc.cli import advice, copies, interrupts, terminal
-from pghc.live.elsewhere import complete
+from pghc.live.elsewhere import for_any_terminal
 
 #: The lessons of one evening, in their order.
 CORE = ("1-core/01-causality", "1-core/02-chain", "1-core/03-consensus", "1-core/04-total-order")
@@ -45,7 +45,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
             if ours:
                 interrupts.leaves("the cluster is stopped again")
             terminal.say(f"The cluster runs. Ctrl-C stops JupyterLab{' and the cluster' if ours else ''}.")
-        watch = complete("pghc watch", cluster)
+        watch = for_any_terminal("pghc watch", cluster)
         terminal.say(f"To watch it: lab.watch() in a notebook, or in another terminal\n`{watch}`")
         settings = jupyter(copy.directory, port, browser=browser, first=first)
         LabApp.launch_instance([f"--{name}={value}" for name, value in settings.items()])
@@ -56,7 +56,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
             with interrupts.held(), terminal.bar("stopping the cluster"):
                 cluster.down()
         elif cluster.status().running:
-            still_runs = terminal.aimed("The cluster still runs: `pghc down` stops it.")
+            still_runs = advice.aimed("The cluster still runs: `pghc down` stops it.")
             interrupts.leaves(still_runs)
             if not interrupts.code:  # else the last line says it
                 terminal.say(still_runs)

@@ -6,14 +6,15 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from pghc.cli import interrupts, terminal
-from pghc.cluster import Backend, open_backend, replacing
+from pghc.cli import advice, interrupts, terminal
+from pghc.cluster import Backend, replacing
+from pghc.cluster.backends import open_backend
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.surroundings import cache
 from pghc.cluster.topologies import load
 from pghc.errors import BadInput
-from pghc.workload.runs import own_place
+from pghc.workload.results import own_place
 
 
 def up(topology: Path | None, durable: bool | None, backend: str, directory: Path | None, json: bool) -> int:
@@ -64,11 +65,11 @@ def put_status(cluster: Backend, json: bool) -> int:
             forked = "The chain is forked: regions hold different entries under one number."
             terminal.say(f"{forked} The next run begins a new chain.", style="yellow")
         if any(link.state != "open" for link in now.links):
-            terminal.say(terminal.aimed("Not every link is open. `pghc up` restores the links."), style="yellow")
+            terminal.say(advice.aimed("Not every link is open. `pghc up` restores the links."), style="yellow")
         if now.silent_gateways or not all(node.accessible for node in now.nodes):
-            terminal.say(f"Not everything answers. {terminal.aimed(now.remedy)}", style="yellow")
+            terminal.say(f"Not everything answers. {advice.aimed(now.remedy)}", style="yellow")
     else:
-        terminal.say(terminal.aimed(f"No {now.backend} cluster runs in {now.directory}. `pghc up` starts one."))
+        terminal.say(advice.aimed(f"No {now.backend} cluster runs in {now.directory}. `pghc up` starts one."))
     return 0 if now.healthy else 1 if now.running else 2
 
 
@@ -107,4 +108,4 @@ def hurt(fault: AbstractContextManager[None], seconds: float, what: str) -> None
 
 def lose(cluster: Backend, name: str) -> None:
     replacing(cluster).lose(name)
-    terminal.say(terminal.aimed(f"{name} is lost, with its data. `pghc status` shows what to do."))
+    terminal.say(advice.aimed(f"{name} is lost, with its data. `pghc status` shows what to do."))

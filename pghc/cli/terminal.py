@@ -15,26 +15,27 @@ import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from rich.console import Console
 from rich.markup import escape
 from rich.measure import Measurement
-from rich.table import Table
+from rich.progress import BarColumn, Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
+from rich.table import Column, Table
 from rich.text import Text
 
+from pghc.chain import Row
 from pghc.cli import interrupts
-from pghc.cli.advice import aim as aim
-from pghc.cli.advice import aimed as aimed
+from pghc.cli.advice import aimed
+from pghc.cluster import Backend, Status, default_directory
+from pghc.cluster.backends import open_backend
+from pghc.cluster.kubernetes.kind import cluster_name
+from pghc.cluster.local.embedded import Embedded
+from pghc.cluster.surroundings import place
 from pghc.errors import PghcError
-
-if TYPE_CHECKING:  # these take a moment to load, and `pghc --help` needs none of them
-    from rich.progress import Progress
-
-    from pghc.chain import Row
-    from pghc.cluster import Backend, Status
-    from pghc.verify.verdict import Verdict
-    from pghc.workload.runs import Run
+from pghc.verify.verdict import Verdict
+from pghc.workload import runs
+from pghc.workload.runs import Run
 
 #: One colour per region. They also differ in brightness.
 COLOURS = ("cyan", "magenta", "yellow", "blue", "green")
@@ -57,7 +58,8 @@ def _console(*, stderr: bool = False) -> Console:
     return console
 
 
-out, err = _console(), _console(stderr=True)
+out = _console()
+err = _console(stderr=True)
 
 
 def say(text: str, *, style: str = "") -> None:
@@ -81,9 +83,13 @@ def wrapped(text: str, console: Console, indent: str = "") -> str:
         return indent + text
     joined = re.sub(r"`[^`]*`", lambda command: command[0].replace(" ", "\0"), text)
     lines = textwrap.wrap(
-        joined, max(console.width, 20), initial_indent=indent, subsequent_indent=indent,
-        break_long_words=False, break_on_hyphens=False,
-    )  # fmt: skip
+        joined,
+        max(console.width, 20),
+        initial_indent=indent,
+        subsequent_indent=indent,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
     return "\n".join(lines).replace("\0", " ")
 
 
@@ -185,24 +191,22 @@ def put_table(full: Table, console: Console | None = None) -> None:
 # Work that takes longer than two seconds
 
 
+class _Note(TextColumn):
+    def render(self, task: Any) -> Text:
+        text = super().render(task)
+        text.no_wrap = True  # if the column said so, rich would narrow the others
+        return text
+
+
 @contextmanager
 def bar(what: str) -> Iterator[tuple[Progress, Any]]:
     """A progress bar, which disappears with the block. The note beside it is shortened to what fits."""
-    from rich.progress import BarColumn, Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
-    from rich.table import Column
-
-    class Note(TextColumn):
-        def render(self, task: Any) -> Text:
-            text = super().render(task)
-            text.no_wrap = True  # if the column said so, rich would narrow the others
-            return text
-
     columns = (
         SpinnerColumn("line" if err.options.ascii_only else "dots"),
         TextColumn("{task.description}"),
         BarColumn(bar_width=20),
         TimeElapsedColumn(),
-        Note("{task.fields[note]}", table_column=Column(overflow="ellipsis")),
+        _Note("{task.fields[note]}", table_column=Column(overflow="ellipsis")),
     )
     with Progress(*columns, console=err, transient=True, disable=not err.is_terminal) as progress:
         yield progress, progress.add_task(what, total=None, note="")
@@ -236,8 +240,6 @@ def start(backend: Backend) -> None:
 
 def run(backend: Backend, writer: str, *, seconds: float, **options: Any) -> Run:
     """`runs.run` with a progress bar."""
-    from pghc.workload import runs
-
     with bar(f"{writer}: clients append") as (progress, task):
         progress.update(task, total=seconds)
 
@@ -253,19 +255,12 @@ def attach(backend: str, directory: Path | None) -> tuple[Backend, bool]:
 
     Child processes, and the commands that we show, use the same cluster.
     """
-    from pghc.cluster import default_directory, open_backend
-    from pghc.cluster.surroundings import place
-
     cluster = open_backend(backend, directory)
     if directory:
         if backend == "kind":  # its name depends on where the directory comes from
-            from pghc.cluster.kubernetes.kind import cluster_name
-
             os.environ["PGHC_KIND"] = cluster_name(place(directory))
         os.environ["PGHC_DIR"] = str(place(directory))
     ours = backend == "embedded" and not cluster.status().running
     if ours:
-        from pghc.cluster.local.embedded import Embedded
-
         cluster = Embedded(default_directory(), owner=True)
     return cluster, ours

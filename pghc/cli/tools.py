@@ -17,7 +17,7 @@ from pghc.cluster.local.tools import find_psql
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.cluster.settings import identifier
 from pghc.errors import BadInput, ClusterError
-from pghc.faults.injection import Faults
+from pghc.faults.injection import Faults, wait_until_recovered
 from pghc.faults.nemesis import Nemesis, Stopwatch
 from pghc.faults.schedule import KINDS, LOSE, PROMOTE, schedule
 from pghc.topology import View
@@ -28,6 +28,8 @@ __all__ = ["begin", "psql", "put_variables", "random_faults"]
 
 #: The faults that need the lab's own clients, or that lose or replace a server.
 NOT_RANDOM = [*(kind for kind in KINDS if kind.endswith(("-clients", "-replies"))), LOSE, PROMOTE]
+#: For elections after the last fault. It must fit into the clean-up after Ctrl-C, `interrupts.GRACE`.
+RECOVERY_SECONDS = 25.0
 
 
 def psql(cluster: Backend, where: str | None, admin: bool, arguments: Sequence[str]) -> NoReturn:
@@ -87,7 +89,7 @@ def random_faults(cluster: Backend, seconds: float, seed: int) -> None:
     )
     clock = Stopwatch()
     injecting = threading.Thread(target=nemesis, args=(clock,))
-    interrupts.leaves("all faults are healed")
+    interrupts.leaves("not every fault is healed: `pghc up` heals the rest")
     with interrupts.held():
         injecting.start()
         try:
@@ -96,8 +98,9 @@ def random_faults(cluster: Backend, seconds: float, seed: int) -> None:
             clock.ended.set()
             injecting.join()
         if nemesis.troubles:
-            interrupts.leaves("not every fault is healed: `pghc up` heals the rest")
             raise ClusterError("; ".join(nemesis.troubles), "`pghc up` heals the rest.")
+        wait_until_recovered(cluster, RECOVERY_SECONDS)
+        interrupts.leaves("all faults are healed")
     terminal.say("All faults are healed.")
 
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from importlib import import_module
 from pathlib import Path
-from typing import Literal, Protocol, cast, runtime_checkable
+from typing import Literal, Protocol, runtime_checkable
 
 from pghc.cluster import surroundings
 from pghc.cluster.wan import LinkState, LinkStatus
@@ -17,13 +16,6 @@ from pghc.topology import Role, Topology, View
 #: Rebuilding: its data is being copied from another server, as the embedded backend sees it.
 State = Literal["running", "paused", "stopped", "unreachable", "rebuilding"]
 Progress = Callable[[str], None]
-
-#: The module of each backend.
-BACKENDS = {
-    "embedded": "pghc.cluster.local.embedded",
-    "kind": "pghc.cluster.kubernetes.kind",
-    "kubernetes": "pghc.cluster.kubernetes.clusters",
-}
 
 
 @dataclass(frozen=True)
@@ -150,23 +142,6 @@ class CanPartition(Protocol):
 
     def heal_links(self) -> None:
         """All links open, with the topology's delays."""
-
-
-def open_backend(
-    name: str = "embedded", directory: str | Path | None = None, topology: Topology | None = None
-) -> Backend:
-    """The backend of that name; nothing is started.
-
-    Each ``directory`` holds one cluster; default: ``PGHC_DIR``, else this user's own. ``topology`` is for a new
-    cluster; an existing one knows its own. Settings of this process that would harm the cluster are undone (see
-    `surroundings.prepare`). Raises `BadInput`.
-    """
-    if name not in BACKENDS:
-        raise BadInput(f"there is no backend {name!r}", f"The backends are {', '.join(BACKENDS)}.")
-    surroundings.prepare()
-    module = import_module(BACKENDS[name])
-    chosen = default_directory() if directory is None else surroundings.place(directory)
-    return cast(Backend, module.make(chosen, topology))
 
 
 def replacing(backend: Backend) -> CanReplace:

@@ -14,7 +14,7 @@ from typing import Any
 
 import psycopg
 
-from pghc.cluster.mesh import subscriber, subscription
+from pghc.cluster.mesh import SUBSCRIPTIONS, subscriber, subscription
 from pghc.store import Reader
 from pghc.topology import View
 
@@ -130,10 +130,10 @@ union all
 select 'replication origin log' from pg_replication_origin where roname = 'log'
 """
 
-_SOUND_SUBSCRIPTIONS = """
+_SOUND_SUBSCRIPTIONS = f"""
 select subname from pg_subscription s
-where subdbid = (select oid from pg_database where datname = current_database())
-  and subpublications = '{pghc}' and suborigin = 'none' and subslotname is not null and subconninfo like 'service=%'
+where oid in (select oid from {SUBSCRIPTIONS} own)
+  and subpublications = '{{pghc}}' and suborigin = 'none' and subslotname is not null and subconninfo like 'service=%'
   and (select count(*) from pg_subscription_rel where srsubid = s.oid
        and srrelid in (to_regclass('public.chain'), to_regclass('pghc.request'))) = 2
 """

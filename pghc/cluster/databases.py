@@ -25,7 +25,7 @@ from psycopg import sql
 from pghc import core
 from pghc.cluster import settings
 from pghc.cluster.failover.servers import PATIENCE, Connection, connected, value, zookeeper
-from pghc.cluster.mesh import SUBSCRIPTIONS
+from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription
 from pghc.errors import BadInput, ClusterError
 from pghc.topology import View
 
@@ -212,8 +212,7 @@ def _unsubscribe(view: View, name: str) -> None:
         with opened(view, name) as connection:
             for each in subscriptions(connection):
                 stop(connection, each)
-                for order in ("alter subscription {} set (slot_name = none)", "drop subscription {}"):
-                    connection.execute(sql.SQL(order).format(sql.Identifier(each)))
+                drop_subscription(connection, each)
 
 
 def _drop_slots(view: View, name: str) -> None:

@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import ExitStack, suppress
+from typing import Any
 
 import psycopg
 from psycopg import sql
@@ -182,6 +183,17 @@ def subscription(publisher_region: str) -> str:
 def publisher(subscription_name: str) -> str:
     """The region that this subscription reads: the inverse of `subscription`."""
     return subscription_name.removeprefix("from_").replace("_", "-")
+
+
+def drop_subscription(connection: psycopg.Connection[Any], name: str) -> None:
+    """Drop a subscription if it exists, but not its slot on the publisher."""
+    if connection.execute(f"select true from {SUBSCRIPTIONS} s where subname = %s".encode(), [name]).fetchone():
+        for statement in (
+            "alter subscription {} disable",
+            "alter subscription {} set (slot_name = none)",
+            "drop subscription {}",
+        ):
+            connection.execute(sql.SQL(statement).format(sql.Identifier(name)))
 
 
 def subscriber(slot_name: str) -> str:

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 import psycopg
 
 from pghc.cluster import changes, settings
+from pghc.cluster.mesh import SUBSCRIPTIONS
 from pghc.store import BoundedConnection, complete
 from pghc.topology import Address, Node, View
 
@@ -97,8 +98,7 @@ def _ask_postgres(node: Node, view: View, seconds: float) -> str:
     return "; ".join([detail, *by_hand, *(_kept(*each) for each in kept)])
 
 
-_AT_WORK = """select count(pid), count(distinct subid) from pg_stat_subscription join pg_subscription s on s.oid = subid
-              where subdbid = (select oid from pg_database where datname = current_database())"""
+_AT_WORK = f"select count(pid), count(distinct subid) from pg_stat_subscription join {SUBSCRIPTIONS} s on s.oid = subid"
 _KEPT = """select slot_name, wal_status = 'lost', (pg_current_wal_lsn() - restart_lsn)::bigint >> 20
            from pg_replication_slots where (wal_status = 'lost' or pg_current_wal_lsn() - restart_lsn > %s)
            and (database is null or database = current_database())

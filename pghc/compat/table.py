@@ -16,6 +16,76 @@ MOVED: dict[str, dict[str, str]] = {
     # Clients and runs
     #
     # The command line
+    "pghc.cli.commands": {
+        "LADDER": "pghc.cli.commands.options",
+        "WRITERS": "pghc.cli.commands.options",
+        "AsJson": "pghc.cli.commands.options",
+        "Directory": "pghc.cli.commands.options",
+        "RegionArgument": "pghc.cli.commands.options",
+        "Where": "pghc.cli.commands.options",
+        "WriterName": "pghc.cli.commands.options",
+        "Region": "pghc.cli.commands.options:RegionOption",
+        "up": "pghc.cli.commands.cluster",
+        "down": "pghc.cli.commands.cluster",
+        "status": "pghc.cli.commands.cluster",
+        "promote": "pghc.cli.commands.cluster",
+        "rebuild": "pghc.cli.commands.cluster",
+        "append": "pghc.cli.commands.chain",
+        "tail": "pghc.cli.commands.chain",
+        "verify": "pghc.cli.commands.chain",
+        "run": "pghc.cli.commands.runs",
+        "check": "pghc.cli.commands.runs",
+        "bench": "pghc.cli.commands.runs",
+        "demo": "pghc.cli.commands.foreground",
+        "watch": "pghc.cli.commands.foreground",
+        "lab": "pghc.cli.commands.foreground",
+        "api": "pghc.cli.commands.foreground",
+        "Seconds": "pghc.cli.commands.fault",
+        "Server": "pghc.cli.commands.fault",
+        "Source": "pghc.cli.commands.fault",
+        "Target": "pghc.cli.commands.fault",
+        "cut": "pghc.cli.commands.fault",
+        "partition": "pghc.cli.commands.fault",
+        "slow": "pghc.cli.commands.fault",
+        "reset": "pghc.cli.commands.fault",
+        "kill": "pghc.cli.commands.fault",
+        "pause": "pghc.cli.commands.fault",
+        "lose": "pghc.cli.commands.fault",
+    },
+    "pghc.cli.terminal": {
+        "aim": "pghc.cli.advice",
+    },
+    "pghc.live.elsewhere": {
+        "complete": "pghc.live.elsewhere:for_any_terminal",
+    },
+    "pghc.api.service": {
+        "NeverGiven": "pghc.api.reads",
+    },
+    #
+    # What both backends share
+    "pghc.cluster": {
+        "BACKENDS": "pghc.cluster.backends",
+        "open_backend": "pghc.cluster.backends",
+    },
+    "pghc.cluster.failover.joining": {
+        "complete": "pghc.cluster.failover.joining:insert_missing",
+    },
+    "pghc.cluster.replacement": {
+        "Servers": "pghc.cluster.failover.servers",
+        "TooFarBehind": "pghc.cluster.failover.promotion",
+        "promote": "pghc.cluster.failover.promotion",
+        "found": "pghc.cluster.failover.copies:recreate_primary",
+        "rebuild": "pghc.cluster.failover.copies",
+        "rejoin": "pghc.cluster.failover.restoring",
+        "restore": "pghc.cluster.failover.restoring",
+        "complete": "pghc.cluster.failover.joining:insert_missing",
+        "begin": "pghc.cluster.failover.joining",
+        "join": "pghc.cluster.failover.joining",
+        "prepare": "pghc.cluster.failover.joining",
+        "settle": "pghc.cluster.failover.joining",
+        "slot_of": "pghc.cluster.failover.joining",
+        "drop_subscription": "pghc.cluster.mesh",
+    },
     #
     # Servers as child processes
     "pghc.cluster.local.deployment": {

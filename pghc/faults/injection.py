@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from pghc.cluster import Backend, CanKill, CanPartition, CanPause, CanReplace
+from pghc.cluster import Backend, CanKill, CanPartition, CanPause, CanReplace, Status
 from pghc.cluster.wan import LinkState
 from pghc.errors import BadInput, ClusterError, Conflict, Unavailable
 
@@ -32,6 +32,26 @@ def _persist(step: Callable[[], object]) -> None:
             time.sleep(0.5)
         else:
             return
+
+
+def wait_until_recovered(backend: Backend, timeout: float) -> None:
+    """Wait until every server that runs answers, and ZooKeeper has one leader. Raises `ClusterError`.
+
+    A server answers as soon as its fault has ended, but an election may follow. For example, a leader that was paused
+    calls itself leader until it notices its successor.
+    """
+    deadline = time.monotonic() + timeout
+    while trouble := _unrecovered(backend.status()):
+        if time.monotonic() > deadline:
+            raise ClusterError(f"{timeout:g} s after the last fault, {trouble}", "`pghc status` shows why.")
+        time.sleep(0.2)
+
+
+def _unrecovered(status: Status) -> str:
+    if silent := [node.name for node in status.nodes if node.state == "unreachable"]:
+        return f"there is no answer from {', '.join(silent)}"
+    leaders = [node for node in status.nodes if node.role == "zookeeper" and node.detail == "leader"]
+    return "" if len(leaders) == 1 else f"ZooKeeper has {len(leaders)} leaders"
 
 
 class Faults:

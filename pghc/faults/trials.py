@@ -18,6 +18,7 @@ from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import LOSE, PROMOTE, Event, schedule
 from pghc.verify.verdict import Verdict
 from pghc.workload import runs
+from pghc.workload.results import own_place
 from pghc.workload.runs import Run, assign
 from pghc.writers import writer_class
 
@@ -96,7 +97,7 @@ def save_diagnostics(backend: Backend, run: Run, nemesis: Nemesis, seed: int) ->
 
     Only the newest `DIAGNOSTICS` of these directories are kept.
     """
-    place = runs.own_place("diagnostics")
+    place = own_place("diagnostics")
     for old in sorted(place.glob("[0-9]*-[0-9]*-seed-*"))[: 1 - DIAGNOSTICS]:  # the names begin with the time
         shutil.rmtree(old, ignore_errors=True)
     directory = Path(tempfile.mkdtemp(prefix=time.strftime(f"%Y%m%d-%H%M%S-seed-{seed}-"), dir=place))

@@ -28,7 +28,8 @@ from IPython.display import Pretty, display
 from kazoo.client import KazooClient
 
 from pghc.chain import Row
-from pghc.cluster import Backend, CanPartition, CanReplace, open_backend, replacing
+from pghc.cluster import Backend, CanPartition, CanReplace, replacing
+from pghc.cluster.backends import open_backend
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.errors import NotRunning, PghcError, Unavailable

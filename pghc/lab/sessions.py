@@ -30,9 +30,9 @@ from pghc.verify.checker import check
 from pghc.verify.history import Read, Recorder
 from pghc.verify.promises import ANSWERS, Kept, Operation, decide, operations_of
 from pghc.verify.verdict import Verdict
-from pghc.workload.ends import complete_log
+from pghc.workload.ends import complete_log, record_inheritance
 from pghc.workload.lease import Lease
-from pghc.workload.runs import new_history, record_inheritance
+from pghc.workload.results import new_history
 from pghc.writers import Base, new_request_id, open_writer, writer_class
 from pghc.writers.causal import InOrder
 

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from pghc.cluster import Backend, CanKill, CanPartition, CanPause, CanReplace, Progress
 from pghc.errors import BadInput, PghcError
-from pghc.live.elsewhere import complete
+from pghc.live.elsewhere import for_any_terminal
 from pghc.live.events import make
 from pghc.live.observer import Observer
 from pghc.live.stream import Stream
@@ -76,7 +76,7 @@ def hello(backend: Backend) -> dict[str, Any]:
 
 
 def _anywhere(command: str, backend: Backend) -> str:
-    return complete(command, backend) if command.startswith("pghc ") else command
+    return for_any_terminal(command, backend) if command.startswith("pghc ") else command
 
 
 def coasts() -> list[list[float]]:

@@ -7,10 +7,8 @@ import shlex
 import shutil
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from pghc.cluster import Backend
+from pghc.cluster import Backend, default_directory
 
 
 def program(*, elsewhere: bool = False) -> str:
@@ -26,10 +24,8 @@ def program(*, elsewhere: bool = False) -> str:
     return shlex.quote(str(path)) + ("" if ours.exists() else " -m pghc")
 
 
-def complete(command: str, backend: Backend) -> str:
+def for_any_terminal(command: str, backend: Backend) -> str:
     """The command ``pghc ...`` for any terminal: with the program's path, and the options that choose the cluster."""
-    from pghc.cluster import default_directory
-
     options = "" if backend.name == "embedded" else f" --backend {backend.name}"
     directory = getattr(backend, "directory", default_directory())
     if "PGHC_DIR" in os.environ or directory != default_directory():

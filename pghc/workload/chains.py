@@ -114,7 +114,7 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
     seconds. The wait ends after ``limit`` seconds without progress. ``by_log``: regions apply the log, so their cursors
     show how far they are. Otherwise only the state of replication does.
     """
-    regions = [_Region(view) for view in views]
+    regions = [_Watched(view) for view in views]
     try:
         deadline, since = time.monotonic() + limit, time.monotonic()
         before, reached = None, ((0, 0),) * len(regions)  # log positions and watermarks
@@ -155,14 +155,14 @@ def have_moved(views: Sequence[View], since: Settled) -> bool:
 
 
 def _stands(view: View, state: State) -> bool:
-    region = _Region(view)
+    region = _Watched(view)
     try:
         return region.look() == state
     finally:
         region.reader.close()
 
 
-class _Region:
+class _Watched:
     """The state of one region's primary, or None while it does not answer."""
 
     def __init__(self, view: View) -> None:
@@ -202,7 +202,7 @@ class _Region:
         return self.reader.rows(f"{ENTRIES} where zk_id = %s", zk_id, what="read an entry")
 
 
-def _behind(regions: Sequence[_Region], *, by_log: bool) -> dict[str, str]:
+def _behind(regions: Sequence[_Watched], *, by_log: bool) -> dict[str, str]:
     behind: dict[str, list[str]] = {}
     for region in regions:
         try:
@@ -220,7 +220,7 @@ def _behind(regions: Sequence[_Region], *, by_log: bool) -> dict[str, str]:
     return {name: "; ".join(reasons) for name, reasons in behind.items()}
 
 
-def _forked(regions: Sequence[_Region]) -> bool:
+def _forked(regions: Sequence[_Watched]) -> bool:
     """Whether two regions differ in the last place that both have. After a fork, all later hashes differ."""
     if not all(region.state for region in regions):
         return False

@@ -22,16 +22,15 @@ from pghc.verify.history import Recorder
 from pghc.verify.merge import merge
 from pghc.workload.chains import Settled, begin_chain, catch_up
 from pghc.workload.clients import Job, Settings
-from pghc.workload.crew import Crew as Crew
-from pghc.workload.ends import complete_log, record_end
-from pghc.workload.ends import record_inheritance as record_inheritance
+from pghc.workload.crew import Crew
+from pghc.workload.ends import complete_log, record_end, record_inheritance
 from pghc.workload.lease import ELECTION, Lease
 from pghc.workload.processes import ClientProcesses
-from pghc.workload.results import Run as Run
-from pghc.workload.results import new_history as new_history
-from pghc.workload.results import own_place as own_place
+from pghc.workload.results import Run, new_history
 from pghc.workload.threads import ClientThreads
 from pghc.writers import Writer, check_name, writer_class
+
+__all__ = ["Crew", "Progress", "Run", "assign", "run"]
 
 Progress = Callable[[float, int, int], None]  # seconds so far, appends acknowledged, appends that failed
 

@@ -19,7 +19,7 @@ KEPT = Path(__file__).parents[2] / "docs/pictures"
 @pytest.fixture(autouse=True)
 def short_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     """The pictures show commands without the paths of this machine."""
-    monkeypatch.setattr(control, "complete", lambda command, _backend: command)
+    monkeypatch.setattr(control, "for_any_terminal", lambda command, _backend: command)
 
 
 @pytest.mark.slow

@@ -35,6 +35,7 @@ from pghc.verify.history import Recorder
 from pghc.workload import chains, runs
 from pghc.workload.ends import ENDS
 from pghc.workload.lease import Lease
+from pghc.workload.results import own_place
 from pghc.writers import new_request_id, open_writer
 
 VALID, INVALID, UNKNOWN = 0, 1, 2
@@ -141,7 +142,7 @@ def test_down_says_whether_a_cluster_was_running_and_what_purge_leaves(nowhere: 
     done = nowhere.run("down")
     assert (done.returncode, done.stdout) == (0, "")
     assert "No embedded cluster" in done.stderr
-    assert f"Histories of runs are kept in {runs.own_place('runs')}" in nowhere.run("down", "--purge").stderr
+    assert f"Histories of runs are kept in {own_place('runs')}" in nowhere.run("down", "--purge").stderr
 
 
 # The chain

@@ -153,7 +153,7 @@ def test_wrong_names_are_refused(db):
 def test_the_next_use_drops_the_database_of_a_killed_process_but_not_of_a_living_one(cluster):
     program = """
 import sys
-from pghc.cluster import open_backend
+from pghc.cluster.backends import open_backend
 from pghc.lab.database import Database
 db = Database(open_backend("embedded", sys.argv[1]))
 with db.hold("us-east"), db.writer("us-east").transaction():

@@ -26,7 +26,8 @@ import pytest
 from clusters import begun
 from waiting import Stalls, eventually, until
 
-from pghc.cluster import BACKENDS, NodeStatus, default_directory, open_backend, probes
+from pghc.cluster import NodeStatus, default_directory, probes
+from pghc.cluster.backends import BACKENDS, open_backend
 from pghc.cluster.local import ports
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
@@ -570,8 +571,8 @@ def test_links_have_their_delays_after_a_restart(stopped: Path) -> None:
 
 
 def test_links_get_their_delays_if_the_starter_dies_while_it_repairs(stopped: Path) -> None:
-    program = """import os, sys; from pghc.cluster.local.embedded import Embedded, replacement
-replacement.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
+    program = """import os, sys; from pghc.cluster.local.embedded import Embedded, restoring
+restoring.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
     assert subprocess.run([sys.executable, "-c", program, stopped], timeout=200, check=False).returncode == 9
     until("the links have their delays", lambda: has_its_delays(Embedded(stopped)))
 

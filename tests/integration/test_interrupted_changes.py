@@ -20,9 +20,9 @@ from waiting import until
 from pghc import terms
 from pghc.chain import Row
 from pghc.cluster import mesh
-from pghc.cluster.failover import copies, joining
+from pghc.cluster.failover import copies
 from pghc.cluster.local.embedded import Embedded
-from pghc.cluster.mesh import subscription
+from pghc.cluster.mesh import drop_subscription, subscription
 from pghc.errors import ClusterError, Conflict, Indefinite, Unavailable
 from pghc.faults.injection import Faults
 from pghc.sequencer import Sequencer
@@ -139,7 +139,7 @@ def test_rows_of_an_ended_chain_do_not_come_to_a_region_that_was_not_joined_when
     lossy.promote(lossy.topology.names[0])  # in regions' first terms `up` need not look who takes part
     publisher, reader, _ = views = views_of(lossy)
     with Primary(reader, admin=True) as store, store.connection("leave", writes=True) as connection:
-        joining.drop_subscription(connection, subscription(publisher.region))  # its slot stays
+        drop_subscription(connection, subscription(publisher.region))  # its slot stays
     with open_writer("causal", publisher) as writer:
         for _ in range(8):
             writer.append(new_request_id(), 60)

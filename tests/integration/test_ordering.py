@@ -21,7 +21,8 @@ from test_invariants import around_the_leader, empty_the_log, settled_chains, th
 from waiting import Stalls
 
 from pghc.chain import Row, successor
-from pghc.cluster import Backend, replacement
+from pghc.cluster import Backend
+from pghc.cluster.failover import joining
 from pghc.errors import BadInput, ClusterError, Conflict, Indefinite, PghcError, Unavailable, WrongKind
 from pghc.faults.injection import Faults
 from pghc.plumbing import batching, housekeeping
@@ -655,7 +656,7 @@ def test_an_applier_goes_on_where_its_region_is_when_others_have_moved_it(
     monkeypatch.setattr(near.log, "wait_beyond", short_sighted)
     time.sleep(0.6)  # the look that was under way
     far.append(new_id())
-    replacement.complete(views[us])
+    joining.insert_missing(views[us])
     assert near.store.cursor().position == unseen
     far.append(new_id())
     until(lambda: near.store.cursor().position > unseen)

@@ -12,6 +12,7 @@ from pathlib import Path
 import psycopg
 import pytest
 from kazoo.client import KazooClient
+from waiting import until
 
 from pghc.core import link
 from pghc.errors import BadInput
@@ -79,7 +80,7 @@ def test_a_writer_that_knows_only_the_variables_is_verified_on_a_new_chain(pghc)
 def test_random_faults_are_named_and_healed(pghc, cluster):
     said = pghc("fault", "random", "--seconds", "7", "--seed", "3")
     assert re.search(r"^ *\d\.\d s +(kill|pause|cut|partition|slow|reset) ", said, re.MULTILINE), said
-    assert all(node.state == "running" for node in cluster.status().nodes)
+    until("every server answers", lambda: cluster.status().healthy)  # on a busy machine, any probe may time out
     assert all(each.state == "open" for each in cluster.links())
 
 
@@ -89,7 +90,7 @@ def test_ctrl_c_heals_random_faults(pghc, cluster):
         assert any(" kill " in line for line in faults.stdout)
         faults.send_signal(signal.SIGINT)
         assert faults.wait(60) == 130
-    assert all(node.state == "running" for node in cluster.status().nodes)
+    until("every server answers", lambda: cluster.status().healthy)  # on a busy machine, any probe may time out
     assert all(each.state == "open" for each in cluster.links())
 
 

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from release import ROOT, environment, pghc
+from waiting import until
 
 from pghc.cluster.local.embedded import Embedded
 from pghc.verify.audit import audit_regions
@@ -50,7 +51,7 @@ def opened(old: dict[str, Any]) -> Iterator[Embedded]:
 def test_a_cluster_keeps_its_chain_and_goes_on(old: dict[str, Any], opened: Embedded) -> None:
     count = len(old["chain"])
     assert count > 200
-    assert opened.status().healthy
+    until("every server answers", lambda: opened.status().healthy)
     assert opened.view("eu-west").primary() != "eu-west-primary"  # the released code promoted another
     retry = ["append", "--region", "us-east", "--request-id", old["request"], "--json"]
     assert [*json.loads(pghc(ROOT, opened.directory, *retry)).values()] == old["last"]

@@ -25,7 +25,7 @@ from waiting import until
 from pghc.api import Settings, create, service
 from pghc.api.app import request_id_of
 from pghc.api.problems import problem_of
-from pghc.api.service import NeverGiven
+from pghc.api.reads import NeverGiven
 from pghc.errors import BadInput, Behind, Conflict, Indefinite, PghcError, Unavailable
 from pghc.lab.lab import Patient
 from pghc.topology import Address, Credentials, View, load

@@ -284,7 +284,7 @@ def test_a_region_has_moved_also_by_what_came_before_its_turn_and_of_a_silent_on
     stood: chains.State = (7, 7, "7", None, 0)
     now = {"us-east": stood, "eu-west": state}
     reader = SimpleNamespace(close=lambda: None)
-    monkeypatch.setattr(chains, "_Region", lambda view: SimpleNamespace(reader=reader, look=lambda: now[view.region]))
+    monkeypatch.setattr(chains, "_Watched", lambda view: SimpleNamespace(reader=reader, look=lambda: now[view.region]))
     assert not chains.have_moved(VIEWS, chains.Settled(0, {}, (stood, None))), "of which nothing had been made anyway"
     assert chains.have_moved(VIEWS, chains.Settled(0, {}, (stood, stood)))
 
@@ -319,7 +319,7 @@ def caught_up(monkeypatch: pytest.MonkeyPatch, *scripts: Callable[[int], int | N
         def holds(self, _zk_id: int) -> list[Row]:
             return []
 
-    monkeypatch.setattr(chains, "_Region", Stands)
+    monkeypatch.setattr(chains, "_Watched", Stands)
     monkeypatch.setattr(chains, "time", SimpleNamespace(monotonic=lambda: clock[0], sleep=sleep))
     settled = chains.catch_up(VIEWS[: len(scripts)], limit=0.3, still=10, by_log=True)
     return clock[0], settled
@@ -405,7 +405,7 @@ def test_who_takes_the_place_of_a_killed_client_is_told_that_the_run_has_ended(m
 
 def test_so_many_old_histories_are_kept_and_no_more(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs.tempfile, "gettempdir", lambda: str(tmp_path))
-    made = [runs.new_history() for _ in range(results.HISTORIES + 5)]
+    made = [results.new_history() for _ in range(results.HISTORIES + 5)]
     kept = [path for path in made if path.exists()]
     assert len(kept) == results.HISTORIES
     assert made[-1] in kept

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 import typer.main
 
-from pghc.cli.commands import WRITERS, app
+from pghc.cli.commands import app
+from pghc.cli.commands.options import WRITERS
 from pghc.verify.checker import check
 from pghc.verify.history import read
 from pghc.writers import NAMES

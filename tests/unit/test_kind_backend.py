@@ -23,7 +23,8 @@ from scripted import has_bash_5
 from waiting import eventually
 
 from pghc.cli import interrupts, servers, terminal
-from pghc.cluster import Status, open_backend
+from pghc.cluster import Status
+from pghc.cluster.backends import open_backend
 from pghc.cluster.kubernetes import causes, clusters, programs
 from pghc.cluster.kubernetes import kind as backend
 from pghc.cluster.kubernetes import status as looking

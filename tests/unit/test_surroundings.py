@@ -15,7 +15,8 @@ from hypothesis import strategies as st
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pghc.cluster import default_directory, open_backend, surroundings
+from pghc.cluster import default_directory, surroundings
+from pghc.cluster.backends import open_backend
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.settings import service_file
 from pghc.errors import BadInput, ClusterError

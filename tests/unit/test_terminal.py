@@ -16,7 +16,8 @@ from typer.testing import CliRunner
 
 from pghc.chain import Row
 from pghc.cli import terminal
-from pghc.cli.commands import WRITERS, app
+from pghc.cli.commands import app
+from pghc.cli.commands.options import WRITERS
 from pghc.cli.terminal import (
     COLOURS,
     aimed,
@@ -34,7 +35,7 @@ from pghc.cluster import NodeStatus, Status, default_directory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.topologies import load
 from pghc.errors import Indefinite, Unavailable
-from pghc.live.elsewhere import complete
+from pghc.live.elsewhere import for_any_terminal
 from pghc.verify.checker import verify_chain
 from pghc.writers import NAMES
 
@@ -79,9 +80,9 @@ def test_a_command_for_another_terminal_needs_neither_this_environment_nor_this_
     monkeypatch.setenv("PATH", str(place), prepend=os.pathsep)
     monkeypatch.setenv("PGHC_DIR", str(tmp_path))
     assert aimed("`pghc watch`") == "`pghc watch`"
-    assert complete("pghc watch", Embedded(tmp_path)) == f"{place / 'pghc'} watch --dir {tmp_path}"
+    assert for_any_terminal("pghc watch", Embedded(tmp_path)) == f"{place / 'pghc'} watch --dir {tmp_path}"
     monkeypatch.delenv("PGHC_DIR")
-    assert complete("pghc watch", Embedded(default_directory())) == f"{place / 'pghc'} watch"
+    assert for_any_terminal("pghc watch", Embedded(default_directory())) == f"{place / 'pghc'} watch"
 
 
 def test_a_progress_line_keeps_its_clock_however_long_the_step(monkeypatch: pytest.MonkeyPatch) -> None:

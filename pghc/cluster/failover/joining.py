@@ -25,7 +25,7 @@ from pghc.cluster.failover.servers import (
     value,
     zookeeper,
 )
-from pghc.cluster.mesh import SUBSCRIPTIONS, reset, subscription
+from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription, reset, subscription
 from pghc.errors import ClusterError, PghcError
 from pghc.mutex import Mutex
 from pghc.sequencer import Sequencer
@@ -70,12 +70,12 @@ def settle_with(servers: Servers, regions: Sequence[str], client: Client, say: S
         list(pool.map(lambda region: _install(servers, sides[region]), regions))
         now = [servers.view(name) for name in views]  # with the primaries that have just been installed
         joined = [pool.submit(attempt, join, pair, say) for pair in pairs]
-        completed = [pool.submit(attempt, complete, (view,), say) for view in now]
+        inserted = [pool.submit(attempt, insert_missing, (view,), say) for view in now]
         for each in joined:
             each.result()
         # Once more: before a region has its slot, a new primary may append entries that are not sent there
-        able = [view for view, done in zip(now, completed, strict=True) if done.result()]
-        list(pool.map(lambda view: attempt(complete, (view,), say), able))
+        able = [view for view, done in zip(now, inserted, strict=True) if done.result()]
+        list(pool.map(lambda view: attempt(insert_missing, (view,), say), able))
         attempt(_begin_newest, (now,), say)
 
 
@@ -167,14 +167,6 @@ def slot_of(publisher: Side, reader: Side) -> str:
     return settings.slot(reader.region, publisher.term.epoch, reader.term.epoch)
 
 
-def drop_subscription(connection: Connection, name: str) -> None:
-    """Drop a subscription, but not its slot on the publisher."""
-    if value(connection, "select true from pg_subscription where subname = %s", name):
-        for change in ("disable", "set (slot_name = none)"):
-            connection.execute(f"alter subscription {name} {change}".encode())
-        connection.execute(f"drop subscription {name}".encode())
-
-
 def _release(connection: Connection, slot: str) -> None:
     query = "select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name = %s and active"
     connection.execute(query, (slot,))
@@ -219,7 +211,7 @@ def _read_from(view: View, replica: str, term: Term) -> None:
             connection.execute("select pg_reload_conf()")
 
 
-def complete(view: View) -> None:
+def insert_missing(view: View) -> None:
     """Insert all entries of the log that the region lacks, up to the beginning of the next chain."""
     with Store(view) as store, Sequencer(view) as log:
         tip, cursor = log.tip(), store.cursor()
@@ -260,7 +252,7 @@ def _begin_newest(views: Sequence[View]) -> None:
     if (position := _unbegun(views)) is not None:
         reset(views, position)
         for view in views:
-            complete(view)
+            insert_missing(view)
 
 
 def _unbegun(views: Sequence[View]) -> int | None:

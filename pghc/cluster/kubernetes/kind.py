@@ -18,7 +18,8 @@ from contextlib import suppress
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
-from pghc.cluster import Progress, Status, default_directory, losses, replacement, topologies
+from pghc.cluster import Progress, Status, default_directory, losses, topologies
+from pghc.cluster.failover import copies, promotion, restoring
 from pghc.cluster.kubernetes import access as reading
 from pghc.cluster.kubernetes import programs, status
 from pghc.cluster.kubernetes.access import ANSWER, PAUSED, SELECTOR, Access
@@ -101,10 +102,10 @@ class Kind:
                 with suppress(PghcError):
                     self._end_faults()
                     if self.access.lacks():  # before up.sh, which cannot roll a change to a server that lacks its data
-                        replacement.restore(self, progress)
+                        restoring.restore(self, progress)
             programs.run_script("up.sh", arguments, MAKING, progress)
         self.access.forget()
-        replacement.restore(self, progress)
+        restoring.restore(self, progress)
 
     def down(self, *, purge: bool = False) -> None:
         """Stop its machines. ``purge``: remove the cluster with its data. Raises `ClusterError`."""
@@ -180,7 +181,7 @@ class Kind:
     def _rejoin(self, node: str) -> None:
         if node in self.access.primaries().values():
             with suppress(PghcError):  # the server is back, as asked; the next `up` does the rest
-                replacement.rejoin(self)
+                restoring.rejoin(self)
 
     # CanReplace, and what `pghc.cluster.replacement` needs for it
 
@@ -204,10 +205,10 @@ class Kind:
             self.access.docker("exec", self.access.machine(server.region), "rm", "-rf", data)
 
     def promote(self, region: str, to: str | None = None, progress: Progress = quiet) -> str:
-        return replacement.promote(self, region, to, progress)
+        return promotion.promote(self, region, to, progress)
 
     def rebuild(self, name: str, progress: Progress = quiet) -> None:
-        replacement.rebuild(self, name, progress)
+        copies.rebuild(self, name, progress)
 
     def lacking(self) -> dict[str, str]:
         away = reading.away(self.access.get("nodes"), self.access.machines())

@@ -20,7 +20,8 @@ from typing import Any, ClassVar
 
 from pghc import errors
 from pghc import topology as topologies
-from pghc.cluster import NodeStatus, Progress, Status, changes, losses, replacement, surroundings
+from pghc.cluster import NodeStatus, Progress, Status, changes, losses, surroundings
+from pghc.cluster.failover import copies, promotion, restoring
 from pghc.cluster.local import migration, processes
 from pghc.cluster.local.deployment import nodes_to_run
 from pghc.cluster.local.directory import Cluster, ClusterDirectory
@@ -135,7 +136,7 @@ class Embedded:
     def _repair(self, progress: Progress) -> None:
         changed = self._changed_by_hand()
         if not any(each.schema for each in changed):
-            replacement.restore(self, progress)
+            restoring.restore(self, progress)
             changed = self._changed_by_hand() if changed and not self.lacking() else []  # or by a fail-over
         self.news = [f"{each}. {changes.REMEDY}" for each in changed]
         if any(each.schema for each in changed):  # replicas and API nodes may depend on what is missing
@@ -251,7 +252,7 @@ class Embedded:
     def _rejoin(self, node: str) -> None:
         if node in (self.view(region).primary() for region in self.topology.names):
             with suppress(PghcError):  # the server is back; the next `up` repairs the rest
-                replacement.rejoin(self)
+                restoring.rejoin(self)
 
     # CanReplace, and what `pghc.cluster.failover` needs for it
 
@@ -261,10 +262,10 @@ class Embedded:
             self._ask("lose", node=node)
 
     def promote(self, region: str, to: str | None = None, progress: Progress = quiet) -> str:
-        return replacement.promote(self, region, to, progress)
+        return promotion.promote(self, region, to, progress)
 
     def rebuild(self, name: str, progress: Progress = quiet) -> None:
-        replacement.rebuild(self, name, progress)
+        copies.rebuild(self, name, progress)
 
     def lacking(self) -> dict[str, str]:
         lacking: dict[str, str] = self._ask("lacking")

@@ -1,0 +1,98 @@
+"""The command line of ``pghc``, and how an error becomes a message and an exit code.
+
+The modules of this package declare each command's arguments and help. The modules of `pghc.cli` do the work.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from importlib.metadata import version
+from typing import Annotated, NoReturn
+
+import typer
+
+from pghc.cli import advice, interrupts, terminal
+from pghc.cli.commands import chain, cluster, fault, foreground, own_tools, runs
+from pghc.cli.commands.options import LADDER
+from pghc.errors import PghcError
+
+__all__ = ["app", "main"]
+
+app = typer.Typer(
+    help="A laboratory for consensus, total-order broadcast and causality on real Postgres and ZooKeeper servers.",
+    epilog="Exit codes: 0 valid or done, 1 invalid, 2 unknown or an error, 130 after Ctrl-C.",
+    no_args_is_help=True,
+    add_completion=False,
+    pretty_exceptions_enable=False,
+    rich_markup_mode=None,
+    context_settings={"help_option_names": ["-h", "--help"]},
+)
+app.command()(cluster.up)
+app.command()(cluster.down)
+app.command()(cluster.status)
+app.command()(cluster.promote)
+app.command()(cluster.rebuild)
+app.command(epilog=LADDER)(chain.append)
+app.command()(chain.tail)
+app.command()(chain.verify)
+app.command()(own_tools.psql)
+app.command()(own_tools.env)
+app.command()(own_tools.begin)
+app.command(epilog=LADDER)(runs.run)
+app.command()(runs.check)
+app.command()(foreground.demo)
+app.command()(foreground.watch)
+app.command()(foreground.lab)
+app.command(epilog=LADDER)(foreground.api)
+app.command()(runs.bench)
+
+faults = typer.Typer(
+    no_args_is_help=True,
+    rich_markup_mode=None,
+    help="Break a server or a link for some seconds, then heal it. Ctrl-C heals it at once.",
+)
+app.add_typer(faults, name="fault")
+faults.command()(fault.cut)
+faults.command()(fault.partition)
+faults.command()(fault.slow)
+faults.command()(fault.reset)
+faults.command()(fault.kill)
+faults.command()(fault.pause)
+faults.command()(fault.random)
+faults.command()(fault.lose)
+
+
+def _version(wanted: bool) -> None:
+    if wanted:
+        typer.echo(f"pghc {version('pghc')}")
+        raise typer.Exit
+
+
+@app.callback()
+def _options(
+    _: Annotated[
+        bool, typer.Option("--version", callback=_version, is_eager=True, help="Print the version and exit.")
+    ] = False,
+) -> None:
+    pass
+
+
+def main() -> NoReturn:
+    """Run the command line. Every error becomes a message and an exit code."""
+    logging.getLogger().addHandler(logging.NullHandler())  # our errors say what matters of libraries' warnings
+    try:
+        app()
+    except SystemExit:
+        if not interrupts.code:
+            raise
+    except PghcError as error:
+        terminal.put_error(error)
+    except Exception as error:
+        if os.environ.get("PGHC_DEBUG"):
+            raise
+        terminal.put_error(advice.unexpected(error))
+    if interrupts.code:
+        terminal.note(interrupts.farewell(), style="")
+    sys.exit(interrupts.code or 2)
