@@ -14,15 +14,15 @@ from contextlib import ExitStack, contextmanager
 
 from psycopg import ClientCursor, sql
 
-from pghc.arguments import remaining
 from pghc.chain import ROOT, Row, extend
 from pghc.cluster.mesh import subscription
 from pghc.errors import Unavailable
-from pghc.log import Entry
-from pghc.sequencer import Sequencer
-from pghc.store import Reader
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
 from pghc.topology import View
-from pghc.writer import Base, Step, may_have_happened, no_step
+from pghc.writers import Base, Step, may_have_happened, no_step
 
 EMPTY = Row(0, "", ROOT)
 

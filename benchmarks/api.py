@@ -25,7 +25,7 @@ from pathlib import Path
 from uuid import uuid4
 
 from pghc.cluster.local.embedded import Embedded
-from pghc.store import Reader
+from pghc.plumbing.reader import Reader
 from pghc.workload import chains
 from pghc.workload.lease import Lease
 from pghc.writers import open_writer

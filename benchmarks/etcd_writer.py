@@ -14,9 +14,9 @@ from typing import Any
 import httpx
 
 from pghc.chain import Row
-from pghc.sequencer import Sequencer
+from pghc.plumbing.sequencer import Sequencer
 from pghc.topology import View
-from pghc.writer import Step, no_step
+from pghc.writers import Step, no_step
 
 from . import etcd_servers
 from .alternatives import EMPTY, CompareAndSet

@@ -25,7 +25,8 @@ from benchmarks.ladder import Bench
 from pghc.chain import Row, extend
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.topologies import load
-from pghc.store import Primary, Store
+from pghc.plumbing.reader import Primary
+from pghc.plumbing.store import Store
 from pghc.verify.audit import audit
 from pghc.workload import chains, runs
 

@@ -30,8 +30,10 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import subscription, wait_for_mesh
 from pghc.cluster.topologies import load
 from pghc.lab import plots
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Reader, Store
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import Topology
 from pghc.workload import chains, runs
 from pghc.workload.clients import Settings

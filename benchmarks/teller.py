@@ -21,10 +21,10 @@ import psycopg
 from pghc import core
 from pghc.cluster.databases import order_path
 from pghc.errors import Unavailable
-from pghc.store import complete
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.zookeeper import connect
 from pghc.topology import View
 from pghc.workload.child import stop_all_threads
-from pghc.zookeeper import connect
 
 CLIENTS = 2
 
@@ -32,7 +32,7 @@ CLIENTS = 2
 class Teller:
     def __init__(self, view: View, database: str) -> None:
         def dial(region: str) -> psycopg.Connection:
-            return psycopg.connect(**complete(view.conninfo(view.primary(region)) | {"dbname": database}))
+            return psycopg.connect(**libpq_options(view.conninfo(view.primary(region)) | {"dbname": database}))
 
         self.zookeeper = connect(view, timeout=60)
         sequencer = core.Sequencer(self.zookeeper, order_path(database), timeout=60)

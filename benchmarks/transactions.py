@@ -14,11 +14,11 @@ from pghc.cluster.databases import order_path
 from pghc.core.connections import last_entry
 from pghc.errors import Indefinite, Unavailable
 from pghc.lab.database import Database
-from pghc.sequencer import Sequencer
-from pghc.store import complete
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.zookeeper import connect
 from pghc.topology import View
-from pghc.writer import Base, Step, no_step
-from pghc.zookeeper import connect
+from pghc.writers import Base, Step, no_step
 
 __all__ = ["MOST_CLIENTS", "Transactions", "database", "verdict"]
 
@@ -58,7 +58,7 @@ class Transactions(Base):
         self._writer = core.Writer(core.Sequencer(zookeeper, order_path(self._name)), view.primary(), self._connect)
 
     def _connect(self, node_id: str) -> psycopg.Connection:
-        return psycopg.connect(**complete(self.view.conninfo(node_id) | {"dbname": self._name}))
+        return psycopg.connect(**libpq_options(self.view.conninfo(node_id) | {"dbname": self._name}))
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:
         try:

@@ -18,6 +18,7 @@ sys.meta_path.insert(0, OldNames())  # released programs import some names from 
 
 _NAMES = {
     "pghc.chain": ["ROOT", "Row", "extend", "link", "successor"],
+    "pghc.compat.plumbing": ["sent"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
     "pghc.lab": ["exercises"],
     "pghc.lab.board": ["Board", "watch_chain"],
@@ -56,17 +57,19 @@ _NAMES = {
     ],
     "pghc.lab.sleeper": ["Sleeper", "hold_and_sleep"],
     "pghc.lab.timeline": ["Lag"],
-    "pghc.mutex": ["Mutex", "Register"],
-    "pghc.sequencer": ["Entry", "Sequencer"],
-    "pghc.store": ["Reader", "Store"],
+    "pghc.plumbing.entries": ["Entry"],
+    "pghc.plumbing.mutex": ["Mutex", "Register"],
+    "pghc.plumbing.reader": ["Reader"],
+    "pghc.plumbing.sequencer": ["Sequencer"],
+    "pghc.plumbing.store": ["Store"],
+    "pghc.plumbing.zookeeper": ["SESSION_SECONDS"],
     "pghc.verify.clocks": ["judged", "lamport", "links", "pasts", "vectors"],
     "pghc.verify.hashchain": ["verify_chain"],
     "pghc.verify.promises": ["ANSWERS", "decide"],
     "pghc.workload.latency": ["take_numbers"],
-    "pghc.writers": ["Base", "no_step", "open_writer", "sent", "writer_class"],
-    "pghc.writers.batched": ["Causal"],
+    "pghc.writers": ["Base", "may_have_happened", "no_step", "open_writer", "writer_class"],
+    "pghc.writers.causal": ["Causal"],
     "pghc.writers.numbered": ["Numbered"],
-    "pghc.zookeeper": ["SESSION_SECONDS"],
 }
 _MODULE_OF = {name: module for module, names in _NAMES.items() for name in names}
 
@@ -76,6 +79,7 @@ if TYPE_CHECKING:
     from pghc.chain import extend as extend
     from pghc.chain import link as link
     from pghc.chain import successor as successor
+    from pghc.compat.plumbing import sent as sent
     from pghc.errors import Conflict as Conflict
     from pghc.errors import Indefinite as Indefinite
     from pghc.errors import Unavailable as Unavailable
@@ -118,12 +122,13 @@ if TYPE_CHECKING:
     from pghc.lab.sleeper import Sleeper as Sleeper
     from pghc.lab.sleeper import hold_and_sleep as hold_and_sleep
     from pghc.lab.timeline import Lag as Lag
-    from pghc.mutex import Mutex as Mutex
-    from pghc.mutex import Register as Register
-    from pghc.sequencer import Entry as Entry
-    from pghc.sequencer import Sequencer as Sequencer
-    from pghc.store import Reader as Reader
-    from pghc.store import Store as Store
+    from pghc.plumbing.entries import Entry as Entry
+    from pghc.plumbing.mutex import Mutex as Mutex
+    from pghc.plumbing.mutex import Register as Register
+    from pghc.plumbing.reader import Reader as Reader
+    from pghc.plumbing.sequencer import Sequencer as Sequencer
+    from pghc.plumbing.store import Store as Store
+    from pghc.plumbing.zookeeper import SESSION_SECONDS as SESSION_SECONDS
     from pghc.verify.clocks import judged as judged
     from pghc.verify.clocks import lamport as lamport
     from pghc.verify.clocks import links as links
@@ -134,13 +139,12 @@ if TYPE_CHECKING:
     from pghc.verify.promises import decide as decide
     from pghc.workload.latency import take_numbers as take_numbers
     from pghc.writers import Base as Base
+    from pghc.writers import may_have_happened as may_have_happened
     from pghc.writers import no_step as no_step
     from pghc.writers import open_writer as open_writer
-    from pghc.writers import sent as sent
     from pghc.writers import writer_class as writer_class
-    from pghc.writers.batched import Causal as Causal
+    from pghc.writers.causal import Causal as Causal
     from pghc.writers.numbered import Numbered as Numbered
-    from pghc.zookeeper import SESSION_SECONDS as SESSION_SECONDS
 else:  # hidden from mypy, which would otherwise accept every misspelt name
     __all__ = sorted(_MODULE_OF)
 

@@ -23,6 +23,19 @@ import sysconfig
 import traceback
 from pathlib import Path
 
+__all__ = [
+    "BadInput",
+    "Behind",
+    "ClusterError",
+    "Conflict",
+    "Indefinite",
+    "NotRunning",
+    "PghcError",
+    "Unavailable",
+    "WrongKind",
+    "raised",
+]
+
 #: Lines of this package, of libraries and of Python do not help the author of a writer or an answer.
 _OURS = (Path(__file__).parent, *(Path(sysconfig.get_path(name)) for name in ("purelib", "platlib", "stdlib")))
 

@@ -8,16 +8,33 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from importlib import import_module
 from itertools import permutations
 from typing import Any, Literal
 
 from pghc.errors import BadInput
 
+__all__ = [
+    "LIBPQ",
+    "MAX_REGIONS",
+    "MAX_REPLICAS",
+    "MIN_REGIONS",
+    "REGION_NAME",
+    "Address",
+    "Credentials",
+    "Node",
+    "Pair",
+    "Region",
+    "Role",
+    "Topology",
+    "View",
+]
+
 Role = Literal["primary", "replica", "zookeeper", "api"]
 Pair = tuple[str, str]
 
-MIN_REGIONS, MAX_REGIONS, MAX_REPLICAS = 2, 5, 5
+MIN_REGIONS = 2
+MAX_REGIONS = 5
+MAX_REPLICAS = 5
 #: "<region>-zookeeper" and "<region>-replica-1" must fit into the 31 characters of a node_id.
 REGION_NAME = re.compile(r"[a-z][a-z0-9-]{0,19}")
 
@@ -138,18 +155,6 @@ class Topology:
         return cls(tuple(Region(**region) for region in data["regions"]), pairs)
 
 
-def load(path: str | None = None) -> Topology:
-    """Use `pghc.cluster.topologies.load`. This is its former name."""
-    topology: Topology = import_module("pghc.cluster.topologies").load(path)
-    return topology
-
-
-def parse(data: Mapping[str, Any], source: str = "topology") -> Topology:
-    """Use `pghc.cluster.topologies.parse`. This is its former name."""
-    topology: Topology = import_module("pghc.cluster.topologies").parse(data, source)
-    return topology
-
-
 @dataclass(frozen=True)
 class Address:
     host: str
@@ -204,9 +209,10 @@ class View:
     def conninfo(self, node: str, *, admin: bool = False) -> dict[str, str | int]:
         """Connection options for a Postgres node, as the application's role or as the superuser.
 
-        libpq reads options that are missing here from the environment. `pghc.store.complete` prevents that.
+        libpq reads options that are missing here from the environment. `libpq_options` prevents that.
         """
-        address, who = self.addresses[node], self.credentials
+        address = self.addresses[node]
+        who = self.credentials
         return {
             "host": address.host,
             "port": address.port,

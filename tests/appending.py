@@ -14,7 +14,8 @@ from waiting import RECOVERY
 from pghc.chain import Row
 from pghc.cluster import Backend
 from pghc.errors import PghcError
-from pghc.store import Primary, Reader, Store
+from pghc.plumbing.reader import Primary, Reader
+from pghc.plumbing.store import Store
 from pghc.verify.checker import verify_chain
 from pghc.writers import Writer, new_request_id, open_writer
 

@@ -16,7 +16,8 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.topologies import load
 from pghc.errors import PghcError
-from pghc.store import Primary, complete
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.reader import Primary
 from pghc.topology import Topology, View
 from pghc.workload import chains
 
@@ -66,7 +67,7 @@ SCRATCH_SCHEMA = bootstrap.schema().partition("select pg_replication_origin_crea
 @contextmanager
 def scratch_database(view: View) -> Iterator[psycopg.Connection]:
     """A superuser's connection to an empty database on the view's primary. It is dropped at the end."""
-    at = complete(view.conninfo(view.primary(), admin=True))
+    at = libpq_options(view.conninfo(view.primary(), admin=True))
     with psycopg.connect(**at, autocommit=True) as admin:
         admin.execute("create database scratch")
         try:

@@ -15,8 +15,9 @@ from typing import TypeVar
 from pghc.api.metrics import Metrics
 from pghc.chain import Row
 from pghc.errors import Behind, PghcError, Unavailable
-from pghc.sequencer import Sequencer
-from pghc.store import Cursor, Primary, Reader
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.reader import Primary, Reader
+from pghc.plumbing.sequencer import Sequencer
 from pghc.topology import View
 from pghc.verify.audit import audit
 from pghc.verify.verdict import Verdict

@@ -26,7 +26,7 @@ from pghc.cluster.surroundings import place
 from pghc.errors import BadInput
 from pghc.lab.database import Database
 from pghc.live.elsewhere import program
-from pghc.store import Primary
+from pghc.plumbing.reader import Primary
 from pghc.topology import View
 from pghc.verify.checker import Verdict
 from pghc.workload.latency import round_trips, take_numbers

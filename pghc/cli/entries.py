@@ -11,7 +11,8 @@ from pghc.chain import Row
 from pghc.cli import advice, interrupts, terminal
 from pghc.cluster import Backend
 from pghc.errors import Indefinite, PghcError, Unavailable
-from pghc.store import Primary, Store
+from pghc.plumbing.reader import Primary
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.verify.audit import audit, audit_regions
 from pghc.verify.verdict import Verdict, counted

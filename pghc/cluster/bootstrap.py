@@ -54,4 +54,4 @@ async def streams(connection: Connection, *, replicas_only: bool = False) -> int
 
 
 def schema() -> str:
-    return files("pghc").joinpath("schema.sql").read_text()
+    return files("pghc.plumbing").joinpath("schema.sql").read_text()

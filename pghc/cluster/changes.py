@@ -15,7 +15,7 @@ from typing import Any
 import psycopg
 
 from pghc.cluster.mesh import SUBSCRIPTIONS, subscriber, subscription
-from pghc.store import Reader
+from pghc.plumbing.reader import Reader
 from pghc.topology import View
 
 __all__ = ["FUNCTIONS", "REMEDY", "TABLES", "TRIGGER_FUNCTIONS", "Changes", "find", "in_schema", "summary"]

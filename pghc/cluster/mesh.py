@@ -13,7 +13,7 @@ from psycopg import sql
 from psycopg.rows import TupleRow
 
 from pghc.errors import ClusterError, PghcError
-from pghc.store import Primary, Reader
+from pghc.plumbing.reader import Primary, Reader
 from pghc.topology import View
 
 #: The subscriptions of the current database. Postgres lists those of all databases, also of a user's own.

@@ -13,7 +13,7 @@ import psycopg
 
 from pghc.cluster import changes, settings
 from pghc.cluster.mesh import SUBSCRIPTIONS
-from pghc.store import BoundedConnection, complete
+from pghc.plumbing.connections import BoundedConnection, libpq_options
 from pghc.topology import Address, Node, View
 
 Answer = TypeVar("Answer")
@@ -82,7 +82,7 @@ async def knock(address: Address) -> None:
 
 
 def _ask_postgres(node: Node, view: View, seconds: float) -> str:
-    arguments: dict[str, Any] = complete(view.conninfo(node.name))
+    arguments: dict[str, Any] = libpq_options(view.conninfo(node.name))
     arguments["connect_timeout"] = max(int(seconds), 2)  # libpq takes 1 for 2
     arguments["options"] = f"-c statement_timeout={seconds * 1000:.0f}"
     with BoundedConnection.connect(**arguments) as connection:

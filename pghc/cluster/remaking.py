@@ -11,13 +11,13 @@ from contextlib import suppress
 
 import psycopg
 
-from pghc import terms
 from pghc.cluster import bootstrap
 from pghc.cluster.changes import FUNCTIONS, TABLES, TRIGGER_FUNCTIONS, Changes
 from pghc.cluster.failover.joining import Side, join
 from pghc.cluster.failover.servers import Connection, connected, value, zookeeper
 from pghc.cluster.mesh import drop_subscription, subscription
 from pghc.errors import ClusterError
+from pghc.plumbing import terms
 from pghc.topology import View
 
 __all__ = ["check", "remake"]

@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pghc.plumbing.zookeeper import TICK_SECONDS
 from pghc.topology import LIBPQ, Address, Node, Role, Topology
-from pghc.zookeeper import TICK
 
 ADMIN = "pghc_admin"
 APPLICATION = "pghc"
@@ -203,7 +203,7 @@ def subscriptions(topology: Topology, region: str, slots: Mapping[str, str] | No
 # ZooKeeper
 
 ZOOKEEPER: dict[str, str | int] = {
-    "tickTime": int(TICK * 1000),  # milliseconds
+    "tickTime": int(TICK_SECONDS * 1000),  # milliseconds
     "initLimit": 12,
     "syncLimit": 8,
     "maxClientCnxns": 0,
@@ -218,7 +218,7 @@ ZOOKEEPER: dict[str, str | int] = {
 
 JVM = (
     "-Xms8m",
-    # Enough for `pghc.sequencer.LOG_BYTES` (24 MB), the longest log that cannot be truncated. Measured with 28 MB of
+    # Enough for `truncation.LOG_BYTES` (24 MB), the longest log that cannot be truncated. Measured with 28 MB of
     # log: a leader needs 195 MB if each of its 238,000 entries has one append, and 130 MB if each has 1,000. A node
     # takes 700 bytes, and the last 500 transactions are kept twice, for lagging followers (`commitLogCount`, whose
     # minimum is 500).

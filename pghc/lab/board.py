@@ -18,7 +18,7 @@ from pghc.errors import Behind, Conflict, PghcError
 from pghc.lab.carried import Carried
 from pghc.lab.timeline import refused
 from pghc.lab.writes import Message
-from pghc.store import Reader
+from pghc.plumbing.reader import Reader
 from pghc.topology import View
 
 #: Seconds to wait for a server's answer, and until a write is shown.

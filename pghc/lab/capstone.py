@@ -27,13 +27,13 @@ from pghc.faults.injection import Faults
 from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import Event as Fault
 from pghc.lab.checking import Wrong, unwritten
+from pghc.plumbing.zookeeper import SESSION_SECONDS
 from pghc.topology import Topology, View
 from pghc.verify.history import Event
 from pghc.workload import runs
 from pghc.workload.runs import Crew, Run
 from pghc.workload.threads import Guarded
 from pghc.writers import Writer, open_writer, writer_class
-from pghc.zookeeper import SESSION_SECONDS
 
 #: Seconds that an append may take, so that a paused client has some left; and for which clients are paused, so that
 #: their sessions end.

@@ -9,7 +9,7 @@ from typing import Any, Self
 from psycopg import sql
 
 from pghc.cluster.mesh import SUBSCRIPTIONS
-from pghc.store import Primary, Reader
+from pghc.plumbing.reader import Primary, Reader
 from pghc.topology import View
 
 

@@ -17,7 +17,7 @@ from kazoo.handlers.threading import KazooTimeoutError
 from pghc.cluster import Backend, CanKill
 from pghc.errors import ClusterError
 from pghc.faults.injection import Faults
-from pghc.zookeeper import connect
+from pghc.plumbing.zookeeper import connect
 
 #: Seconds: until a server leads; before a fault; after a link is cut, when replies that were on their way still arrive.
 ELECTED, CALM, ON_THEIR_WAY = 30.0, 1.0, 1.0

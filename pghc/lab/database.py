@@ -27,9 +27,9 @@ from pghc.cluster.arrival import Arrival
 from pghc.cluster.failover.servers import Connection
 from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
-from pghc.store import complete
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.zookeeper import connect as connect_to_zookeeper
 from pghc.topology import Pair, View
-from pghc.zookeeper import connect as connect_to_zookeeper
 
 __all__ = ["Arrival", "Database", "Difference"]
 
@@ -95,7 +95,7 @@ class Database:
             raise BadInput(
                 f"{node} is not a Postgres server", f"Use a region, or a server such as {view.primary(region)}."
             )
-        return complete(view.conninfo(node) | {"dbname": self.name})
+        return libpq_options(view.conninfo(node) | {"dbname": self.name})
 
     def writer(self, region: str, **limits: float) -> Writer:
         """A `pghc.core.Writer` for clients in ``region``. Its node_id is the region's name. ``limits``: its seconds."""

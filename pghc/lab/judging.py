@@ -20,14 +20,14 @@ from pghc.chain import Row, extend, link
 from pghc.cluster import Backend
 from pghc.errors import Indefinite
 from pghc.lab.board import Glance
-from pghc.store import Store
+from pghc.plumbing.store import Store
+from pghc.plumbing.zookeeper import connect
 from pghc.topology import View
 from pghc.verify.checker import Verdict, check
 from pghc.verify.history import Event, Read
 from pghc.workload.runs import run
 from pghc.workload.threads import Guarded
 from pghc.writers import Base, Writer, open_writer
-from pghc.zookeeper import connect
 
 
 def judge_pages(glances: Sequence[Glance], order: Sequence[str]) -> Verdict:
@@ -153,7 +153,7 @@ class SequencedWriter(Base):
             stack.callback(self.client.end)
             self.base = self.store.cursor().chain
             self.errors = errors
-            self.sequencer = make(self.client, folder)
+            self.sequencer: Takes = make(self.client, folder)  # type: ignore[assignment]  # the reader's own
             self._resources = stack.pop_all()
 
     @classmethod

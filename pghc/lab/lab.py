@@ -37,7 +37,8 @@ from pghc.faults.injection import Faults
 from pghc.lab import losses, timeline
 from pghc.lab.database import Database
 from pghc.lab.writes import Message
-from pghc.store import Primary, Reader
+from pghc.plumbing.reader import Primary, Reader
+from pghc.plumbing.zookeeper import SESSION_SECONDS, connect
 from pghc.topology import Topology, View
 from pghc.verify.audit import audit, audit_regions
 from pghc.verify.checker import Verdict
@@ -47,7 +48,6 @@ from pghc.workload.latency import round_trips
 from pghc.workload.lease import Lease
 from pghc.workload.runs import Run
 from pghc.writers import Writer, open_writer, short_name, writer_class
-from pghc.zookeeper import SESSION_SECONDS, connect
 
 if TYPE_CHECKING:  # a lesson's first cell needs no figures, and they take half the time of all imports
     from pghc.lab.figures import Figures

@@ -9,10 +9,10 @@ from contextlib import ExitStack, contextmanager
 
 from pghc.chain import Row, successor
 from pghc.errors import Unavailable
-from pghc.mutex import Mutex, Register
-from pghc.store import Store
+from pghc.plumbing.mutex import Mutex, Register
+from pghc.plumbing.store import Store
 from pghc.topology import View
-from pghc.writers import Base, Step, no_step, sent
+from pghc.writers import Base, Step, may_have_happened, no_step
 
 
 def left(deadline: float) -> float:
@@ -92,7 +92,7 @@ class LeaseAlone(Leased):
                 raise Unavailable(f"{self.node_id}: entry {number} has not arrived, nothing was sent")
             row = successor(before, self.node_id)
             self.step("waited")
-            with sent(self.node_id, f"insert entry {row.zk_id}"):
+            with may_have_happened(self.node_id, f"insert entry {row.zk_id}"):
                 self.store.insert(row, request_id, chain, left(deadline))
                 self.step("inserted")
                 self.shared.write({"chain": chain, "number": row.zk_id}, -1, left(deadline))

@@ -14,8 +14,9 @@ import psycopg
 
 from pghc.cluster import Backend, CanKill
 from pghc.errors import BadInput, Behind, PghcError
-from pghc.sequencer import Sequencer
-from pghc.store import Reader, complete
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
 from pghc.topology import View
 
 #: Seconds to wait until replicas have caught up, and until a resumed server answers.
@@ -59,7 +60,7 @@ class OpenTransaction:
     """A plain SQL client that has executed ``statement`` on one server and not committed it yet."""
 
     def __init__(self, view: View, node: str, statement: str) -> None:
-        self._connection: psycopg.Connection[Any] = psycopg.connect(**complete(view.conninfo(node)))
+        self._connection: psycopg.Connection[Any] = psycopg.connect(**libpq_options(view.conninfo(node)))
         self._thread = threading.Thread(target=self._end, name=f"commit at {node}", daemon=True)
         self._outcome = "no answer"
         self._connection.execute(statement.encode())

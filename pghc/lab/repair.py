@@ -8,7 +8,7 @@ from psycopg import sql
 
 from pghc.cluster.mesh import subscription
 from pghc.errors import ClusterError
-from pghc.store import Primary
+from pghc.plumbing.reader import Primary
 from pghc.topology import View
 
 

@@ -22,8 +22,10 @@ import pandas as pd
 
 from pghc.errors import BadInput, Behind, PghcError, Unavailable
 from pghc.lab.losses import wait_for_replicas
-from pghc.plumbing.batching import Sharing
-from pghc.store import Cursor, Reader, Store
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.queue import Queued
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.verify import history
 from pghc.verify.checker import check
@@ -34,7 +36,7 @@ from pghc.workload.ends import complete_log, record_inheritance
 from pghc.workload.lease import Lease
 from pghc.workload.results import new_history
 from pghc.writers import Base, new_request_id, open_writer, writer_class
-from pghc.writers.causal import InOrder
+from pghc.writers.causal import Causal
 
 #: Seconds that a read may wait, and seconds to wait for rows that a cut link may block.
 PATIENCE, BRIEF = 10.0, 1.5
@@ -155,7 +157,7 @@ class Session:
     def end_of_log(self) -> int:
         """The last position of the log, from ZooKeeper's leader. Raises `BadInput` if the writer uses no log."""
         writer = self.client.writer
-        if not isinstance(writer, Sharing):
+        if not isinstance(writer, Queued):
             raise BadInput("this writer reads no log", "The writers `causal` and `broadcast` do.")
         return writer.sequencer.tip(PATIENCE)
 
@@ -275,7 +277,7 @@ class Clients:
 
         ``under``: a fault that lasts meanwhile. Raises what the calls raise, `Behind` and `ClusterError`.
         """
-        if self._ordering == InOrder.ordering:
+        if self._ordering == Causal.ordering:
             with suppress(Unavailable):  # people in other regions may still be able to talk
                 complete_log(next(iter(self._people.values())))
         path, clients = new_history(), self._clients.values()

@@ -7,7 +7,7 @@ from multiprocessing.connection import Connection
 from typing import Any, Self
 
 from pghc.errors import ClusterError
-from pghc.mutex import Mutex
+from pghc.plumbing.mutex import Mutex
 from pghc.topology import View
 from pghc.workload.child import await_renewal, stop_all_threads
 

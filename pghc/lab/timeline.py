@@ -13,15 +13,15 @@ from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Self
 
-from pghc import terms
 from pghc.chain import Row
 from pghc.cluster.mesh import publisher
 from pghc.errors import PghcError
 from pghc.lab.writes import Message
-from pghc.sequencer import Sequencer
-from pghc.store import Primary, Reader
+from pghc.plumbing import terms
+from pghc.plumbing.reader import Primary, Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.zookeeper import connect
 from pghc.topology import Topology, View
-from pghc.zookeeper import connect
 
 #: Seconds after which a server counts as silent, until it answers.
 PATIENCE = 0.5

@@ -25,13 +25,14 @@ from pghc.errors import PghcError
 from pghc.live.events import field, make
 from pghc.live.evidence import Evidence, stride
 from pghc.live.stream import Event, Stream
-from pghc.sequencer import Sequencer
-from pghc.store import CHANNEL, BoundedConnection
+from pghc.plumbing.connections import BoundedConnection
+from pghc.plumbing.progress import CHANNEL
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.zookeeper import LOST
 from pghc.topology import View
 from pghc.verify.hashchain import verify_chain
 from pghc.workload.latency import round_trips
 from pghc.workload.lease import USERS, Holder
-from pghc.zookeeper import LOST
 
 # Seconds between two reads
 NEWS = 0.05  # of a primary that has changed

@@ -16,12 +16,12 @@ from msgspec.json import decode, encode
 
 from pghc.chain import Row
 from pghc.cluster import Backend
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput
 from pghc.live.control import coasts, hello
 from pghc.live.events import make
 from pghc.live.stream import Event, Stream
-from pghc.store import Primary
-from pghc.topology import load
+from pghc.plumbing.reader import Primary
 from pghc.verify import history
 from pghc.verify.checker import check
 from pghc.verify.history import Final, Read, Recorder, open_file

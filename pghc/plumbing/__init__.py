@@ -1,5 +1,14 @@
-"""Connections, queues and upkeep of the writers, attached from outside. Read this folder last.
+"""What the writers run on. Read `pghc.writers` first, and come here for one part at a time.
 
-``connecting``: a writer's connections. ``batching``: the queue in which appends wait and share an entry of the log.
-``orderings``: whether a chain is ordered as a writer orders. ``housekeeping``: reports, truncation, the log's quota.
+ZooKeeper
+    ``zookeeper`` a client that reconnects; ``entries`` the log's format; ``sequencer`` the log; ``truncation`` deleting
+    old entries; ``orderings`` how a chain is ordered; ``terms`` each region's primary; ``mutex`` a lock and a register.
+Postgres
+    ``connections`` time-outs; ``reader`` reads; ``store`` writes; ``progress`` waiting for the cursor; ``applier`` bulk
+    writes; ``replicas`` what a replica has; ``schema.sql`` tables and functions.
+From the log to rows
+    ``fold``.
+Parts of a writer
+    ``base`` the base class; ``contract`` and ``arguments`` checks of a class and of a call; ``guards`` checks before a
+    write; ``queue`` waiting appends; ``batching`` group commit; ``housekeeping`` the thread that truncates the log.
 """

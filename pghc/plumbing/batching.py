@@ -1,379 +1,55 @@
-"""The queue in front of a writer: appends of one process that are written together."""
+"""Group commit: threads that take appends from the queue, and give each batch to a method ``write``.
+
+With at most `ENTRIES_IN_FLIGHT` unanswered appends, each is sent at once. More appends share one entry, because a small
+entry takes as long as a large one.
+"""
 
 from __future__ import annotations
 
-import math
 import threading
 import time
-from collections import Counter, deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import Future
-from concurrent.futures import TimeoutError as FutureTimeout
-from contextlib import ExitStack, suppress
-from functools import partial
-from typing import Any, TypeVar
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from typing import Any
 
-from pghc.arguments import canonical, deadline_after, remaining
 from pghc.chain import Row
-from pghc.database import Cursor
-from pghc.errors import BadInput, ClusterError, Indefinite, PghcError, Unavailable, WrongKind
-from pghc.plumbing.housekeeping import Housekeeping
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Store
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.base import Step, no_step
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.queue import BATCH_APPENDS, FINAL, Queued
 from pghc.topology import View
-from pghc.writer import Base, Step, no_step
 
-T = TypeVar("T")
+__all__ = ["AHEAD_ENTRIES", "ENTRIES_IN_FLIGHT", "Batches", "GroupCommit"]
 
-IN_FLIGHT = 20_000  # appends without an answer; beyond it, append blocks
-BATCH = 1000  # most appends per log entry: its node is about 22 kB
-
-#: How many appends with an unknown outcome are remembered after their callers gave up.
-DOUBTS = 100_000
-
-#: Seconds for which the region's last known cursor is used without asking for it again.
-RECENTLY = 1.0
-
-#: Entries of one process in flight. More would cost time, as each hand-over between regions takes a message.
-THREADS = 2
-
-#: Seconds after which appends no longer wait for the entry in flight.
-STALLED = 0.5
-
+#: Of one process. More would cost time, as each hand-over between regions takes a message.
+ENTRIES_IN_FLIGHT = 2
+#: After so long, appends no longer wait for the entry in flight.
+STALLED_SECONDS = 0.5
 #: How long the next entry waits for callers that were just answered, as a share of the time that their entry took.
-LINGER = 1 / 6
-
-#: Entries that are settled together where a region has stalled.
-AHEAD = 64
-
-#: Errors that a retry cannot cure.
-FINAL = (WrongKind, ClusterError)
+LINGER_SHARE = 1 / 6
+#: The most that one transaction inserts for other writers.
+AHEAD_ENTRIES = 64
 
 
-class Call(Future[Any]):
-    """The appends of one call. Guarded by the writer's lock until it is resolved."""
+class GroupCommit(Queued, ABC):
+    """A writer that writes one log entry per call of `write`. A subclass connects, and then calls `_start`."""
 
-    def __init__(self, requests: Sequence[str], one: bool, deadline: float) -> None:
-        super().__init__()
-        self.requests, self.one, self.deadline = requests, one, deadline
-        self.rows: dict[str, Row] = {}
-        self.different = len(set(requests))
-        self.set_running_or_notify_cancel()  # a caller cannot cancel it
-        if not requests:
-            self.resolve()
-
-    def resolve(self) -> None:
-        rows = [self.rows[request] for request in self.requests]
-        self.set_result(rows[0] if self.one else rows)
-
-
-class Sharing(Base):
-    """Appends wait in a queue, from which threads take many at a time.
-
-    Calls with the same request id share one append. Each keeps its own time-out.
-    """
-
-    ordered = exactly_once = True
-    ordering = "log"
-
-    view: View
-    store: Store
-    sequencer: Sequencer  # creates entries
-    log: Sequencer  # reads them, in a second session: reads would wait for creations in the same one
+    entries_in_flight = ENTRIES_IN_FLIGHT  # one thread for each
 
     def __init__(self, view: View, step: Step = no_step) -> None:
-        super().__init__(step=step)
-        self.view = view
-        self._lock = threading.Lock()
-        self._room, self._arrived = threading.Condition(self._lock), threading.Condition(self._lock)
-        self._calls: dict[str, list[Call]] = {}  # by request id
-        self._sent: Counter[str] = Counter()  # requests that may be in the log, and by how many attempts
-        self._doubtful: dict[str, None] = {}  # requests of callers that gave up without an answer; newest last
-        self._queue: deque[str] = deque()
-        self._send_by = math.inf  # no append waits for others for more than a tenth of its time-out
-        self._troubles: dict[str, PghcError] = {}  # by the name of the thread that met it
-        #: Called just before an append is sent, with the seconds that it may take. Raises an error to refuse it.
-        self.allowed: Callable[[float], object] = lambda _: None
-
-    # The callers' side
-
-    def append(self, request_id: str, timeout: float = 10.0) -> Row:
-        call = self._call([request_id], True, timeout)
-        try:
-            row: Row = call.result(remaining(call.deadline))
-        except FutureTimeout:
-            if not call.done():
-                raise self.give_up(call, timeout) from None
-            row = call.result()  # the answer came at the last moment
-        return row
-
-    def submit(self, request_id: str, timeout: float = 10.0) -> Future[Row]:
-        """Begin to append; the future's result is the entry. Blocks while too many appends are in flight.
-
-        Raises `Unavailable` if that lasts for ``timeout`` seconds. The future has no time-out and cannot be cancelled.
-        """
-        return self._call([request_id], True, timeout)
-
-    def submit_many(self, request_ids: Sequence[str], timeout: float = 10.0) -> Future[list[Row]]:
-        """Begin to append several requests, cheaper than one by one. Their entries may be in another order."""
-        return self._call(request_ids, False, timeout)
-
-    def _call(self, request_ids: Sequence[str], one: bool, timeout: float) -> Call:
-        requests = [canonical(each) for each in request_ids]
-        if len(requests) > IN_FLIGHT:
-            raise BadInput(f"{len(requests)} appends in one call, nothing was sent", f"Send at most {IN_FLIGHT:,}.")
-        call = Call(requests, one, deadline_after(timeout))
-        with self._room:
-            most = IN_FLIGHT - len(requests)
-            if not self._room.wait_for(lambda: len(self._calls) <= most, timeout):
-                raise Unavailable(
-                    f"{self.node_id}: {IN_FLIGHT} appends in flight, none ended in {timeout:g} s, nothing was written",
-                    "Send more slowly, or see `pghc status`",
-                    node=self.node_id,
-                )
-            if self.closed.is_set():
-                raise Unavailable(f"{self.node_id}: the writer is closed, nothing was written", node=self.node_id)
-            for request in dict.fromkeys(requests):
-                if request not in self._calls:
-                    self._queue.append(request)
-                self._calls.setdefault(request, []).append(call)
-            if self._queue:
-                self._send_by = min(self._send_by, call.deadline - 0.9 * timeout)
-            self._arrived.notify()
-        return call
-
-    def give_up(self, call: Call, timeout: float) -> PghcError:
-        """Stop waiting for ``call``. Returns the error that says whether its appends may have happened."""
-        with self._room:
-            sent = self._may_be_there(call)
-            for request in call.requests:
-                self._forget(request, call)
-            self._room.notify_all()
-            self._arrived.notify()
-        seconds = f"{round(timeout, 1):g} s"
-        why = self.trouble
-        trouble = f" ({why.what})" if why else ""
-        if sent:
-            return Indefinite(
-                f"{self.node_id}: in the log or on the way there, but not settled here within {seconds}{trouble}; "
-                "it may have happened",
-                "Retry with the same request id: it happens once, however often it is tried",
-                node=self.node_id,
-            )
-        return Unavailable(
-            f"{self.node_id}: not put into the log within {seconds}{trouble}, nothing was written",
-            (why and why.remedy) or "Do the primary and a quorum of ZooKeeper servers answer? See `pghc status`",
-            node=self.node_id,
-        )
-
-    def _forget(self, request: str, call: Call) -> None:
-        calls = self._calls.get(request, [])
-        if call in calls:
-            calls.remove(call)
-        there = request in call.rows
-        if not calls and request in self._calls:
-            del self._calls[request]
-            there = self._sent.pop(request, 0) > 0 or there
-        if there:  # perhaps: a retry must not get a definite error
-            self._doubtful[request] = None
-            if len(self._doubtful) > DOUBTS:
-                del self._doubtful[next(iter(self._doubtful))]
-
-    def _may_be_there(self, call: Call) -> bool:
-        return bool(call.rows) or any(each in self._sent or each in self._doubtful for each in call.requests)
-
-    # The threads' side
-
-    def next_batch(self, timeout: float, most: int = BATCH, parts: int = IN_FLIGHT) -> list[str]:
-        """Up to ``most`` waiting requests; empty after ``timeout`` seconds without any.
-
-        A batch is at least the given part of all unanswered requests, because those in flight will be answered soon.
-        """
-        batch: dict[str, None] = {}  # a request that was given up and retried is in the queue twice
-        with self._lock:
-            self._arrived.wait_for(lambda: self.closed.is_set() or self._is_batch(most, parts), timeout)
-            while self._queue and len(batch) < most:
-                request = self._queue.popleft()
-                if request in self._calls:  # else it was given up or answered
-                    batch[request] = None
-            if self._queue:
-                self._arrived.notify()
-            else:
-                self._send_by = math.inf
-        return list(batch)
-
-    def _is_batch(self, most: int, parts: int) -> bool:
-        return len(self._queue) >= max(1, min(most, len(self._calls) // parts))
-
-    def mark_sent(self, requests: Iterable[str]) -> list[str]:
-        """Note that these may be in the log from now on. Returns the ones with a waiting caller: send only these."""
-        with self._lock:
-            wanted = [request for request in requests if request in self._calls]
-            self._sent.update(wanted)
-        return wanted
-
-    def put_back(self, requests: Sequence[str], *, ended: bool = False) -> None:
-        """Send these next, before all others. ``ended``: the attempt that had sent them has ended without an answer."""
-        with self._lock:
-            if ended:
-                for request in requests:
-                    self._end_attempt(request)
-                    self._doubtful[request] = None
-            self._queue.extendleft(reversed(requests))
-            self._arrived.notify()
-
-    def until(self, requests: Iterable[str]) -> float:
-        """The latest deadline of the callers that wait for any of these; 0 if there are none."""
-        with self._lock:
-            return max((call.deadline for each in requests for call in self._calls.get(each, ())), default=0.0)
-
-    def sent_requests(self) -> list[str]:
-        with self._lock:
-            return list(self._sent)
-
-    def answer(self, rows: Mapping[str, Row]) -> None:
-        """Answer the callers that wait for these requests. Requests of other processes are ignored."""
-        done = []
-        with self._room:
-            for request, row in rows.items():
-                if calls := self._calls.pop(request, None):
-                    self._sent.pop(request, 0)
-                    self._doubtful.pop(request, None)
-                    for call in calls:
-                        call.rows[request] = row
-                        if len(call.rows) == call.different:
-                            done.append(call)
-            self._room.notify_all()
-            self._arrived.notify()  # the rest may be enough for a batch now
-        for call in done:
-            call.resolve()
-
-    def fail(self, requests: Iterable[str], error: BaseException, *, sent: bool = True) -> None:
-        """Fail the calls that wait for any of ``requests``, because one attempt to write them failed.
-
-        The error becomes indefinite for a call if other requests of it, or other attempts, may be in the log. With
-        ``sent=False`` the attempt had sent nothing: requests that another attempt has sent or queued are left alone.
-        """
-        failed: dict[Call, BaseException] = {}
-        with self._room:
-            asked = set(requests) if sent else set(requests).difference(self._sent, self._queue)
-            for request in asked:
-                self._end_attempt(request)
-                failed |= dict.fromkeys(self._calls.get(request, ()), error)
-            for call in failed:
-                if not getattr(error, "definite", False):
-                    self._sent.update(asked.intersection(call.requests, self._calls))
-                elif self._may_be_there(call):
-                    failed[call] = Indefinite(f"{error}; others of these appends may have happened", node=self.node_id)
-                for request in call.requests:
-                    self._forget(request, call)
-            self._room.notify_all()
-            self._arrived.notify()
-        for call, its_error in failed.items():
-            call.set_exception(its_error)
-
-    def _end_attempt(self, request: str) -> None:
-        self._sent[request] -= 1
-        if self._sent[request] <= 0:
-            del self._sent[request]
-
-    def admit(self, timeout: float) -> None:
-        """Raise an error if nothing can be appended now. Nothing is sent before that.
-
-        This includes a missing quorum, so callers that give up in the meantime get a definite error.
-        """
-        deadline = time.monotonic() + timeout
-        if trouble := next((each for each in list(self._troubles.values()) if isinstance(each, FINAL)), None):
-            raise trouble
-        self.sequencer.await_room("append to the log", timeout)
-        joined = self._joined
-        self.allowed(remaining(deadline))  # before joining, which may decide a new chain's ordering
-        self._join_current(remaining(deadline))
-        if self._joined != joined:  # which may have taken long
-            self.allowed(remaining(deadline))
-
-    def _join_current(self, timeout: float) -> None:
-        if cursor := self.store.heard(RECENTLY):
-            with suppress(WrongKind):  # it may concern a chain that has ended
-                self.join(self.view, cursor.chain, timeout)
-                return
-        self.join(self.view, self.store.cursor(timeout).chain, timeout)
-
-    def check_chain(self, chain: int) -> None:
-        """Raise `WrongKind` if the log's entries do not belong to this chain, unknown to their writers."""
-        self.join(self.view, chain, RECENTLY, "nothing of the log is inserted")
-
-    follow = check_chain  # its released name
-
-    def unless_moved(self, cursor: Cursor, ask: Callable[[], T], nothing: T) -> T:
-        """What the log answers; ``nothing`` if the region has moved on since ``cursor``, and the log is truncated."""
-        try:
-            return ask()
-        except ClusterError:
-            if self.store.cursor().place == cursor.place:
-                raise
-            return nothing
-
-    @property
-    def trouble(self) -> PghcError | None:
-        """Why nothing can be appended now; None if nothing is wrong."""
-        return next(iter(list(self._troubles.values())), None)
-
-    def hear(self, thread: str, trouble: PghcError | None) -> None:
-        """Remember the error of one of the writer's threads, or None after it has recovered."""
-        if trouble:
-            self._troubles[thread] = trouble
-        else:
-            self._troubles.pop(thread, None)
-
-    def stop(self) -> None:
-        """End the threads."""
-        self.closed.set()
-        with self._lock:
-            self._arrived.notify_all()
-
-    def close(self) -> None:
-        self.stop()
-        super().close()
-        with self._lock:
-            left = {call for calls in self._calls.values() for call in calls}
-            sent = {call for call in left if self._may_be_there(call)}
-            self._calls.clear()
-        for call in left:
-            call.set_exception(
-                Indefinite(f"{self.node_id}: the writer was closed first; it may have happened", node=self.node_id)
-                if call in sent
-                else Unavailable(f"{self.node_id}: the writer was closed, nothing was written", node=self.node_id)
-            )
-
-
-class Batches(Sharing):
-    """The queue in front of a writer that has ``write(requests, deadline)``.
-
-    With at most `THREADS` unanswered appends, each is sent at once. More appends share one entry, as in a group
-    commit, because a small entry takes as long as a large one.
-    """
-
-    def __init__(self, writer: Any) -> None:
-        super().__init__(writer.view, writer.step)
-        self.writer = writer
-        self.steps, self.ordering = writer.steps, writer.ordering
-        self.store, self.sequencer, self.log = writer.store, writer.sequencer, writer.log
-        self.store.check_chain = self.check_chain
+        super().__init__(view, step)
         self._collecting = threading.Lock()
         self._in_flight: list[float] = []  # when each entry began
-        self._expected, self._linger_until = 0, 0.0
-        hear = partial(self.hear, "housekeeping")
-        with ExitStack() as stack:
-            stack.callback(writer.close)
-            stack.callback(Housekeeping(self.store, self.sequencer, hear, self._catch_up).close)
-            self._resources = stack.pop_all()
-        for number in range(getattr(writer, "entries_in_flight", THREADS)):
-            threading.Thread(target=self._run, name=f"append {number} {self.node_id}", daemon=True).start()
+        self._expected = 0  # appends that are likely to come soon, because their callers were just answered
+        self._linger_until = 0.0
 
-    def stop(self) -> None:
-        self.writer.closed.set()
-        super().stop()
+    @abstractmethod
+    def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
+        """Append these before ``deadline`` of the monotonic clock. Returns the row of each request."""
+
+    def _start(self) -> None:
+        for number in range(self.entries_in_flight):
+            threading.Thread(target=self._run, name=f"append {number} {self.node_id}", daemon=True).start()
 
     def _run(self) -> None:
         while not self.closed.is_set():
@@ -393,11 +69,11 @@ class Batches(Sharing):
                 self._arrived.wait(left)
 
         with self._lock:
-            if not self._arrived.wait_for(lambda: self._queue or self.closed.is_set(), STALLED):
+            if not self._arrived.wait_for(lambda: self._queue or self.closed.is_set(), STALLED_SECONDS):
                 return []
-            stalled = min(self._in_flight, default=0.0) + STALLED
-            wait(lambda: len(self._calls) <= THREADS or self._is_batch(BATCH, parts=1), stalled)
-            if self._expected > THREADS:
+            stalled = min(self._in_flight, default=0.0) + STALLED_SECONDS
+            wait(lambda: len(self._calls) <= ENTRIES_IN_FLIGHT or self._is_batch(BATCH_APPENDS, parts=1), stalled)
+            if self._expected > ENTRIES_IN_FLIGHT:
                 wait(lambda: len(self._queue) >= self._expected, self._linger_until)
         return self.next_batch(0)
 
@@ -411,27 +87,65 @@ class Batches(Sharing):
             self.put_back(later)
             return
         if requests := self.mark_sent(requests):
-            began, deadline = time.monotonic(), self.until(requests)
+            began = time.monotonic()
+            deadline = self.until(requests)
             try:
-                rows = self.writer.write(requests, deadline)
+                rows = self.write(requests, deadline)
             except BaseException as error:
                 later = self._later(requests, deadline) if time.monotonic() >= deadline else []
                 self.fail(set(requests).difference(later), error)
                 self.put_back(later, ended=True)
             else:
                 now = time.monotonic()
-                self._expected = min(len(self._calls), BATCH)
-                self._linger_until = now + LINGER * min(now - began, STALLED)
+                self._expected = min(len(self._calls), BATCH_APPENDS)
+                self._linger_until = now + LINGER_SHARE * min(now - began, STALLED_SECONDS)
                 self.answer(rows)
 
     def _later(self, requests: Sequence[str], deadline: float) -> list[str]:
         """The requests that other callers have sent in the meantime, with later deadlines."""
         return [each for each in requests if self.until([each]) > deadline]
 
+    def _entries_ahead(self, tip: int) -> tuple[int, list[Entry]]:
+        """The first log position that this region has not settled, and some entries from there up to ``tip``."""
+        cursor = self.store.cursor()
+        first = cursor.position + 1
+        last = min(tip, first + AHEAD_ENTRIES - 1)
+        return first, self.unless_moved(cursor, lambda: self.log.read(first, last), list[Entry]())
+
+
+class Batches(GroupCommit):
+    """Group commit for a writer of your own that has ``write(requests, deadline)`` and no ``append``.
+
+    It shares that writer's connections, and closes it. If the writer has ``entries_in_flight``, so many threads call
+    ``write``. If it has ``complete(first, entries)``, a region that has stalled calls it.
+    """
+
+    def __init__(self, writer: Any) -> None:
+        super().__init__(writer.view, writer.step)
+        self.writer = writer
+        self.steps = writer.steps
+        self.ordering = writer.ordering
+        self.entries_in_flight = getattr(writer, "entries_in_flight", ENTRIES_IN_FLIGHT)
+        self.store = writer.store
+        self.sequencer = writer.sequencer
+        self.log = writer.log
+        self._resources.callback(writer.close)
+        self._keep_house(self._catch_up)
+        self._start()
+
+    def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
+        rows: dict[str, Row] = self.writer.write(requests, deadline)
+        return rows
+
+    def join(self, view: View, chain: int, timeout: float, known: str = "nothing was sent") -> None:
+        deadline = time.monotonic() + timeout
+        super().join(view, chain, timeout, known)
+        self.writer.join(view, chain, remaining(deadline), known)  # now, and not when it has taken a position
+
+    def stop(self) -> None:
+        self.writer.closed.set()
+        super().stop()
+
     def _catch_up(self, tip: int) -> None:
-        """Insert missing rows of a region that has stalled behind the log while no append waits there."""
-        if complete := getattr(self.writer, "complete", None):
-            cursor = self.store.cursor()
-            first = cursor.position + 1
-            last = min(tip, first + AHEAD - 1)
-            complete(first, self.unless_moved(cursor, lambda: self.log.read(first, last), list[Entry]()))
+        if hasattr(self.writer, "complete"):
+            self.writer.complete(*self._entries_ahead(tip))

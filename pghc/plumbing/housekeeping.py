@@ -8,41 +8,23 @@ promoted reads the missing entries from the log.
 from __future__ import annotations
 
 import threading
-from collections import deque
 from collections.abc import Callable
 
 from pghc.errors import ClusterError, PghcError
-from pghc.sequencer import LOG_BYTES, Sequencer
-from pghc.store import Cursor, Ends, Reader, Store
-from pghc.terms import Term
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.replicas import Ends, Secured
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
+from pghc.plumbing.terms import Term
+from pghc.plumbing.truncation import LOG_BYTES
+
+__all__ = ["Housekeeping"]
 
 EVERY_SECONDS = 1.0
-STANDSTILL = 10  # turns without progress after which missing rows are inserted, even if no append waits for them
-IDLE = 5  # turns that are skipped in a row while neither ZooKeeper nor the region changes
-REMEMBERED = 60  # turns: a replica that lags by more reports its progress later
-FEW = 200  # fewer entries than this are not measured
-
-
-class Secured:
-    """The log position up to which a region has all entries on its primary and on one replica. Pure.
-
-    In a region without ``replicas`` only the primary counts.
-    """
-
-    def __init__(self, replicas: int) -> None:
-        self.position = 0
-        self._replicas = replicas
-        self._ends: deque[tuple[int, int]] = deque()  # positions, and where the write-ahead log ended beyond them
-
-    def look(self, now: Ends) -> int:
-        """Update the position from the primary's progress, and return it. It never falls; 0 while it is unknown."""
-        if not self._replicas:
-            self.position = now.cursor.position
-        elif len(self._ends) < REMEMBERED:
-            self._ends.append((now.cursor.position, now.end))
-        while self._ends and now.replicated is not None and self._ends[0][1] <= now.replicated:
-            self.position = self._ends.popleft()[0]
-        return self.position
+STALLED_TURNS = 10  # without progress for so long, missing rows are inserted even if no append waits for them
+IDLE_TURNS = 5  # skipped in a row while neither ZooKeeper nor the region changes
+SMALL_LOG_ENTRIES = 200  # the size of a shorter log is not measured
 
 
 class Housekeeping:
@@ -60,9 +42,13 @@ class Housekeeping:
         tell: Callable[[PghcError | None], None],
         stalled: Callable[[int], None] = lambda _tip: None,
     ) -> None:
-        self._store, self._log, self._tell, self._stalled = store, log, tell, stalled
+        self._store = store
+        self._log = log
+        self._tell = tell
+        self._stalled = stalled
         self._stop = threading.Event()
-        self._standstill = self._skips = 0
+        self._standstill = 0  # turns without progress
+        self._skips = 0
         self._state: object = None
         self._cursor = Cursor()
         self._replicas = store.view.topology.region(store.view.region).replicas
@@ -92,24 +78,28 @@ class Housekeeping:
         """From now on ask the primary of ``term``, in whose name progress is reported."""
         if self._primary:
             self._primary.close()
-        self._term, self._secured = term, Secured(self._replicas)
+        self._term = term
+        self._secured = Secured(self._replicas)
         self._primary = Reader(self._store.view, term.node, connections=1)
 
     def _turn(self) -> None:
-        skips, self._skips = self._skips, 0  # after an error, the next turn is not skipped
+        skips = self._skips
+        self._skips = 0  # after an error, the next turn is not skipped
         term = self._log.term()
         if term != self._term:
             self._begin(term)
         assert self._primary
         first = self._log.begins_after
         now = self._primary.ends()
-        before, self._cursor = self._cursor, now.cursor
-        state, self._state = self._state, (self._log.client.last_zxid, now)
+        before = self._cursor
+        self._cursor = now.cursor
+        state = self._state
+        self._state = self._log.client.last_zxid, now
         if skips and state == self._state:
             self._skips = skips - 1
         else:
             self._tend(term, first, now, before)
-            self._skips = IDLE if state == self._state and not self._standstill else 0
+            self._skips = IDLE_TURNS if state == self._state and not self._standstill else 0
 
     def _tend(self, term: Term, first: int, now: Ends, before: Cursor) -> None:
         """Report progress, truncate the log, and look for a stall. ``before``: the cursor of the last turn."""
@@ -118,12 +108,13 @@ class Housekeeping:
             self._bound("the log of a chain with another ordering is not truncated; begin a chain with causal")
             return
         tip = self._log.check(term.node, self._cursor.position, first)
-        secured, reports = self._secured.look(now), self._log.reports()
+        secured = self._secured.look(now)
+        reports = self._log.reports()
         if secured > reports[self._log.region]:  # a report needs the quorum
             reports = self._log.report(secured, term)
         behind = min(reports, key=reports.__getitem__)
         self._log.truncate(reports[behind])
-        if tip - reports[behind] > FEW:
+        if tip - reports[behind] > SMALL_LOG_ENTRIES:
             self._bound(f"it waits for {behind}, which has safely settled it up to position {reports[behind]}")
         else:
             self._log.allow(True)
@@ -136,15 +127,16 @@ class Housekeeping:
         try:
             there = self._log.read(following, following)
         except ClusterError as error:
-            there, truncated = [], error
+            there = []
+            truncated = error
         if there:
-            if self._standstill >= STANDSTILL:
+            if self._standstill >= STALLED_TURNS:
                 self._stalled(tip)
         elif self._primary.ends().cursor != self._cursor:
             return  # the region has progressed, so the log may have been truncated
         elif truncated:
             raise truncated
-        elif self._standstill >= STANDSTILL:
+        elif self._standstill >= STALLED_TURNS:
             raise ClusterError(
                 f"{term.node}: log position {following} lacks its entry: something was deleted from ZooKeeper",
                 "Begin a new chain, as `pghc run` does",

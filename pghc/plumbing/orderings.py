@@ -1,50 +1,55 @@
-"""Keeps writers of different orderings out of each other's chains.
+"""How each chain is ordered. Its first writer decides by consensus, and writers of other orderings keep out.
 
-The first writer of a chain decides how it is ordered, in ZooKeeper. It also leaves a mark in the database, which tells
-regions without a quorum.
+::
+
+    /pghc/chains/00000000000000000017       log       how the chain that began at log position 17 is ordered
 """
 
 from __future__ import annotations
 
 import time
-from typing import Any
+from contextlib import suppress
 
-from pghc.errors import Unavailable, WrongKind
-from pghc.log import LOST
-from pghc.sequencer import ordering
+from kazoo import exceptions as zk
+
+from pghc.errors import Unavailable
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.zookeeper import LOST, Client, connect
 from pghc.topology import View
-from pghc.zookeeper import connect
+
+__all__ = ["CHAINS", "connect_and_decide", "decide"]
+
+CHAINS = "/pghc/chains"
 
 
-def join(writer: Any, view: View, chain: int, timeout: float, known: str) -> None:
-    """See `Base.join`."""
+def decide(client: Client, chain: int, proposed: str, timeout: float) -> str:
+    """How the chain is ordered: as ``proposed``, if there was no decision before. Raises kazoo's errors.
+
+    Returns an empty string if there is neither a decision nor a proposal.
+    """
     deadline = time.monotonic() + timeout
-    cursor = writer.store.cursor(timeout)
-    # Entries, and no decision: a writer that needs no agreement has begun it
-    proposed = "naive" if cursor.chain == chain and cursor.zk_id > 0 else writer.ordering
-    decided = _decide(writer, view, chain, proposed, deadline - time.monotonic())
-    if decided != writer.ordering:
-        raise WrongKind(
-            f"{view.region}: this chain is ordered by {decided!r}, this writer orders by {writer.ordering!r}, {known}",
-            f"Begin a new chain, as `pghc run` does, or use a writer of this ordering: {_writers(decided)}",
-            node=view.primary(),
-        )
-    writer.store.mark(chain, decided, deadline - time.monotonic())
+    path = f"{CHAINS}/{chain:020d}"
+
+    def decided() -> str:
+        with suppress(zk.NoNodeError):
+            data: bytes = client.get_async(path).get(timeout=remaining(deadline))[0]
+            return data.decode()
+        return ""
+
+    if (known := decided()) or not proposed:  # decisions are final, so any server's answer is right
+        return known
+    with suppress(zk.NodeExistsError):
+        client.create_async(path, proposed.encode(), makepath=True).get(timeout=remaining(deadline))
+        return proposed
+    return decided()
 
 
-def _writers(ordering: str) -> str:
-    """Their names for ``--writer``."""
-    return "causal or broadcast" if ordering == "log" else ordering
-
-
-def _decide(writer: Any, view: View, chain: int, proposed: str, timeout: float) -> str:
-    """How the chain is ordered: as ``proposed``, if there was no decision before."""
-    if ask := getattr(getattr(writer, "sequencer", None), "ordering", None):
-        return str(ask(chain, proposed, timeout))
+def connect_and_decide(view: View, chain: int, proposed: str, timeout: float) -> str:
+    """`decide` in a session of its own, for a writer that has none. Raises `Unavailable`."""
     deadline = time.monotonic() + timeout
     client = connect(view, timeout=timeout)
     try:
-        return ordering(client, chain, proposed, deadline - time.monotonic())
+        return decide(client, chain, proposed, deadline - time.monotonic())
     except LOST as error:
         raise Unavailable(
             f"{view.region}: learn how the chain is ordered: connection to ZooKeeper lost, nothing was written",

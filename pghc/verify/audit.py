@@ -15,8 +15,8 @@ from operator import itemgetter
 from typing import Literal
 
 from pghc.chain import Row
-from pghc.database import ENTRIES, Database, open_primary
 from pghc.errors import ClusterError, Unavailable
+from pghc.plumbing.reader import ENTRIES, Primary, Reader
 from pghc.topology import View
 from pghc.verify.hashchain import verify_chain
 from pghc.verify.verdict import Anomaly, Verdict, counted
@@ -25,7 +25,7 @@ from pghc.verify.verdict import Anomaly, Verdict, counted
 SETTLE_SECONDS = 3.0
 
 
-def audit(reader: Database, last: int | None = None, *, patience: float = SETTLE_SECONDS) -> Verdict:
+def audit(reader: Reader, last: int | None = None, *, patience: float = SETTLE_SECONDS) -> Verdict:
     """The verdict on the last ``last`` entries (None: all) that this server has. Raises `Unavailable`.
 
     Entries from different regions may arrive out of order, so a gap may last ``patience`` seconds. If it lasts longer,
@@ -45,7 +45,7 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
     may lag behind others, but if it has later entries and lacks one before them, it is unknown.
     """
     with ExitStack() as stack:
-        primaries = [stack.enter_context(open_primary(view, timeout=60)) for view in views.values()]
+        primaries = [stack.enter_context(Primary(view, timeout=60)) for view in views.values()]
         judged = [stack.enter_context(_judged(primary, last, SETTLE_SECONDS)) for primary in primaries]
         each = dict(zip(views, (verdict for _, verdict, _ in judged), strict=True))
         reached = []  # by each region, without a gap
@@ -73,7 +73,7 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
 
 
 @contextmanager
-def _judged(reader: Database, last: int | None, patience: float) -> Iterator[tuple[Database, Verdict, int]]:
+def _judged(reader: Reader, last: int | None, patience: float) -> Iterator[tuple[Reader, Verdict, int]]:
     """The server in one snapshot, the verdict on it, and the first missing entry (0 if anything else offends).
 
     Explanations and comparisons must read from the same snapshot.
@@ -90,7 +90,7 @@ def _judged(reader: Database, last: int | None, patience: float) -> Iterator[tup
         time.sleep(0.1)  # stalled replication sends no notification
 
 
-def _taken_away(now: Database) -> Verdict | None:
+def _taken_away(now: Reader) -> Verdict | None:
     """The verdict on a server whose newest entries were deleted. All links hold, but its cursor is beyond them."""
     newest, reached = now.last(), now.cursor().zk_id
     first = (newest.zk_id if newest else 0) + 1
@@ -101,7 +101,7 @@ def _taken_away(now: Database) -> Verdict | None:
     return Verdict(False, why, (gap,), {"gap": 1})
 
 
-def _verdict(now: Database, anchor: int, count: int, offends: bool) -> Verdict:
+def _verdict(now: Reader, anchor: int, count: int, offends: bool) -> Verdict:
     if not count:
         return Verdict(None, "the chain is empty, there is nothing to verify", checked={"entries": 0, "links": 0})
     if not offends:
@@ -120,7 +120,7 @@ def _first_that_is(valid: bool | None, each: Mapping[str, Verdict]) -> Verdict |
     return None
 
 
-def _is_somewhere(zk_id: int, then: Sequence[Database], now: Sequence[Database]) -> bool:
+def _is_somewhere(zk_id: int, then: Sequence[Reader], now: Sequence[Reader]) -> bool:
     """Whether another region has this entry, in its snapshot or by now. True also if a region does not answer in time:
 
     our snapshots may block a client that begins a new chain, which in turn blocks us.
@@ -131,7 +131,7 @@ def _is_somewhere(zk_id: int, then: Sequence[Database], now: Sequence[Database])
         return True
 
 
-def _first_difference(chains: Sequence[tuple[int, Database]]) -> Anomaly | None:
+def _first_difference(chains: Sequence[tuple[int, Reader]]) -> Anomaly | None:
     """The first place in which two of these chains differ. Each is given by its verified length and its server.
 
     Chains are sorted by length and compared with their neighbours: a chain whose last entry is also in the next longer
@@ -140,7 +140,7 @@ def _first_difference(chains: Sequence[tuple[int, Database]]) -> Anomaly | None:
     places = []
     for (reached, one), (_, other) in pairwise(sorted(chains, key=itemgetter(0))):
 
-        def differ(place: int, one: Database = one, other: Database = other) -> bool:
+        def differ(place: int, one: Reader = one, other: Reader = other) -> bool:
             rows = {_entry(one, place), _entry(other, place)}
             return len(rows - {None}) > 1  # one may lack it, before its verified part
 
@@ -164,7 +164,7 @@ def _first_difference(chains: Sequence[tuple[int, Database]]) -> Anomaly | None:
 
 
 def _entry(
-    reader: Database, zk_id: int, comparison: Literal["=", "<="] = "=", timeout: float | None = None
+    reader: Reader, zk_id: int, comparison: Literal["=", "<="] = "=", timeout: float | None = None
 ) -> Row | None:
     """The entry with this number, or with "<=" the last one up to it."""
     query = f"{ENTRIES} where zk_id {comparison} %s order by zk_id desc limit 1"

@@ -14,11 +14,11 @@ from psycopg.rows import TupleRow
 from pghc.chain import Row
 from pghc.cluster import changes, remaking
 from pghc.cluster.mesh import reset, subscriber
-from pghc.database import ENTRIES
 from pghc.errors import Indefinite, PghcError, Unavailable
-from pghc.mutex import Mutex
-from pghc.sequencer import Sequencer
-from pghc.store import Primary, Store
+from pghc.plumbing.mutex import Mutex
+from pghc.plumbing.reader import ENTRIES, Primary
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
 
 #: Seconds for which regions must remain equal.

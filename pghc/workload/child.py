@@ -20,13 +20,13 @@ from functools import partial
 from typing import BinaryIO
 
 from pghc.errors import PghcError, Unavailable, raised
+from pghc.plumbing.zookeeper import Client
 from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.workload.activity import Activity
 from pghc.workload.clients import COUNTS, Job, RegionClients
 from pghc.workload.forks import split
 from pghc.writers import Base, Writer, open_writer
-from pghc.zookeeper import Client
 
 #: Seconds for new ZooKeeper sessions, after a pause that was longer than the old ones.
 RENEWED = 5.0

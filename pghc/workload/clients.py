@@ -20,7 +20,7 @@ from typing import TypedDict
 
 from pghc.chain import Row
 from pghc.errors import BadInput, PghcError
-from pghc.store import Reader
+from pghc.plumbing.reader import Reader
 from pghc.topology import View
 from pghc.verify.history import Read, Recorder
 from pghc.writers import Submits, Writer, new_request_id

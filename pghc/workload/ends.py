@@ -9,13 +9,14 @@ from dataclasses import replace
 from pathlib import Path
 
 from pghc.errors import ClusterError, PghcError, Unavailable
-from pghc.sequencer import Sequencer
-from pghc.store import Store
+from pghc.plumbing.batching import AHEAD_ENTRIES
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.verify.history import Read, Recorder
 from pghc.workload.chains import Settled, have_moved
 from pghc.workload.lease import ELECTION, Lease
-from pghc.writers.causal import AHEAD, InOrder
+from pghc.writers.causal import Causal
 
 #: How often the end of a run is recorded at most, while the chain still changes.
 ENDS = 4
@@ -30,13 +31,13 @@ def complete_log(view: View) -> None:
     """
     with Sequencer(view) as log, Store(view) as store:
         cursor, tip = store.cursor(), log.tip()
-        if cursor.position >= tip or log.ordering(cursor.chain) != InOrder.ordering:
+        if cursor.position >= tip or log.ordering(cursor.chain) != Causal.ordering:
             return
-        with InOrder(view) as writer:
+        with Causal(view) as writer:
             settled, deadline = cursor.position, time.monotonic() + STALL
             while settled < tip:
                 with suppress(PghcError):  # a server is away for a moment, or another writer was faster
-                    writer.complete(settled + 1, log.read(settled + 1, min(tip, settled + AHEAD)))
+                    writer.complete(settled + 1, log.read(settled + 1, min(tip, settled + AHEAD_ENTRIES)))
                 if (now := store.wait_for(settled + 1, 0.2).position) > settled:
                     settled, deadline = now, time.monotonic() + STALL
                 elif time.monotonic() > deadline:

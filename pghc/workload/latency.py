@@ -10,9 +10,9 @@ from uuid import uuid4
 import psycopg
 
 from pghc.errors import ClusterError
-from pghc.store import BoundedConnection, complete
+from pghc.plumbing.connections import BoundedConnection, libpq_options
+from pghc.plumbing.zookeeper import connect
 from pghc.topology import Pair, View
-from pghc.zookeeper import connect
 
 
 def round_trips(views: Mapping[str, View], times: int = 5) -> dict[Pair, float]:
@@ -21,7 +21,7 @@ def round_trips(views: Mapping[str, View], times: int = 5) -> dict[Pair, float]:
     def trip(pair: Pair) -> float:
         source, target = pair
         view = views[source]
-        arguments = complete(view.conninfo(view.primary(target)))
+        arguments = libpq_options(view.conninfo(view.primary(target)))
         took = []
         with BoundedConnection.connect(**arguments, autocommit=True) as connection:
             for _ in range(times):

@@ -33,11 +33,11 @@ from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.states import KazooState
 
 from pghc.errors import ClusterError, Unavailable
-from pghc.plumbing.batching import Sharing
-from pghc.sequencer import remaining
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.queue import Queued
+from pghc.plumbing.zookeeper import LOST, SESSION_SECONDS, connect
 from pghc.topology import View
 from pghc.writers import Writer
-from pghc.zookeeper import LOST, SESSION_SECONDS, connect
 
 USERS = "/pghc/users"
 
@@ -255,7 +255,7 @@ class Users:
 
     def guard(self, writer: Writer) -> None:
         """Let a writer that batches appends ask just before it sends them, as a run may have begun meanwhile."""
-        if isinstance(writer, Sharing):
+        if isinstance(writer, Queued):
             writer.allowed = self.ask
 
     def _refuse(self, holders: Sequence[Holder]) -> None:

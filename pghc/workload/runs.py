@@ -16,7 +16,7 @@ from typing import Any, Unpack
 
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError
-from pghc.plumbing.batching import IN_FLIGHT
+from pghc.plumbing.queue import MAX_IN_FLIGHT
 from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.verify.merge import merge
@@ -111,8 +111,8 @@ def _check(plan: Settings, patience: float, *, own: bool) -> None:
             f"clients={clients}, seconds={seconds:g}, reads={reads:g}, timeout={timeout:g}",
             "Use 1 to 1,000 clients per region, more than 0 seconds, and 0 to 100 reads per append.",
         )
-    if not 0 <= plan["in_flight"] <= IN_FLIGHT or (own and plan["in_flight"]):
-        raise BadInput(f"{plan['in_flight']} appends in flight", f"Use 1 to {IN_FLIGHT}, with a writer of the lab.")
+    if not 0 <= plan["in_flight"] <= MAX_IN_FLIGHT or (own and plan["in_flight"]):
+        raise BadInput(f"{plan['in_flight']} appends in flight", f"Use 1 to {MAX_IN_FLIGHT}, with a writer of the lab.")
     if not 0 < patience <= 86_400:
         raise BadInput(f"patience={patience!r}", "Use more than 0 seconds, and at most a day.")
 

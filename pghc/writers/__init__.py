@@ -11,12 +11,25 @@ from uuid_utils import uuid7
 
 from pghc.chain import Row
 from pghc.errors import BadInput, PghcError
+from pghc.plumbing.base import Base, Step, Writer, may_have_happened, no_step
+from pghc.plumbing.batching import Batches
+from pghc.plumbing.contract import require
 from pghc.topology import View
-from pghc.writer import Base, Step, Writer, may_have_happened, no_step, sent
-from pghc.writers.contract import require
 
-__all__ = ["NAMES", "Base", "Step", "Submits", "Writer", "check_name", "may_have_happened", "new_request_id", "no_step"]
-__all__ += ["open_writer", "sent", "short_name", "writer_class"]
+__all__ = [
+    "NAMES",
+    "Base",
+    "Step",
+    "Submits",
+    "Writer",
+    "check_name",
+    "may_have_happened",
+    "new_request_id",
+    "no_step",
+    "open_writer",
+    "short_name",
+    "writer_class",
+]
 
 #: From the simplest to the fastest.
 NAMES = ("naive", "numbered", "locked", "causal", "broadcast")
@@ -29,7 +42,7 @@ def new_request_id() -> str:
 
 @runtime_checkable
 class Submits(Protocol):
-    """A writer that takes many appends from one thread, which is cheaper: see `pghc.plumbing.batching`."""
+    """A writer that takes many appends from one thread, which is cheaper: see `pghc.plumbing.queue`."""
 
     def submit_many(self, request_ids: Sequence[str], timeout: float = ...) -> Future[list[Row]]: ...
 
@@ -55,7 +68,8 @@ def writer_class(name: str, *needed: str) -> type[Writer]:
     Raises `BadInput`, also if it lacks one of the ``needed`` parts of `Writer`.
     """
     check_name(name)
-    module, _, kind = name.partition(":") if ":" in name else (f"pghc.writers.{name}", "", name.capitalize())
+    path = name if ":" in name else f"pghc.writers.{name}:{name.capitalize()}"
+    module, _, kind = path.partition(":")
     try:
         found = getattr(import_module(module), kind)
     except (ImportError, AttributeError) as error:
@@ -69,5 +83,5 @@ def open_writer(name: str, view: View, step: Step = no_step) -> Writer:
     """The writer called ``name``, for the clients of ``view``'s region. Raises `BadInput`, `Unavailable`."""
     writer = cast(Callable[[View, Step], Writer], writer_class(name, "__init__"))(view, step)
     if isinstance(writer, Base) and not hasattr(writer, "append"):
-        return cast(Writer, import_module("pghc.plumbing.batching").Batches(writer))
+        return Batches(writer)
     return writer

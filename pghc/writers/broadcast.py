@@ -18,32 +18,36 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import closing
 from functools import partial
 
 from kazoo.interfaces import IAsyncResult
 
 from pghc.chain import Row
 from pghc.errors import Conflict, Indefinite, PghcError
-from pghc.plumbing.batching import FINAL, Sharing
-from pghc.plumbing.housekeeping import Housekeeping
-from pghc.sequencer import Entry, Segment, Sequencer, position_of
-from pghc.store import Applier, Cursor, Store, depose
+from pghc.plumbing.applier import Applier, depose
+from pghc.plumbing.base import Step, no_step
+from pghc.plumbing.entries import Entry, Segment, position_of
+from pghc.plumbing.fold import Cursor, fold
+from pghc.plumbing.queue import FINAL, Queued
 from pghc.topology import View
-from pghc.writers import Step, no_step
-from pghc.writers.log import fold
 
-ENTRIES_SENT = 16  # entries in flight; further appends wait and share one
-PARTS = 6  # an entry has at least this fraction (one of PARTS) of the unanswered appends
-READ_AHEAD = 24  # most entries per transaction
+__all__ = ["Broadcast"]
+
+ENTRIES_SENT = 16  # in flight; further appends wait and share one
+BATCH_PARTS = 6  # an entry has at least one such part of the unanswered appends
+READ_AHEAD_ENTRIES = 24  # the most per transaction
 # Beginning a segment stalls all regions for several round trips, so it should be rare. But only ended segments are
 # truncated, so a segment also ends when entries as large as the latest would take 6 MB of ZooKeeper's memory.
-SEGMENT = 2000  # most entries per segment
+SEGMENT_ENTRIES = 2000
 SEGMENT_APPENDS = 250_000
-PATIENCE = 1.0  # seconds without progress after which another session takes over as applier
+PATIENCE_SECONDS = 1.0  # without progress for so long, another session takes over as applier
+WAIT_SECONDS = 0.5  # an idle thread then looks whether the writer was closed
 
 
-class Broadcast(Sharing):
+class Broadcast(Queued):
+    """``append`` waits in a queue. One thread sends the queue to the log, and another applies the log."""
+
     steps = ("queued", "sent", "applied")
 
     def __init__(self, view: View, step: Step = no_step) -> None:
@@ -51,19 +55,12 @@ class Broadcast(Sharing):
         self._slots = threading.BoundedSemaphore(ENTRIES_SENT)
         self._ended: Segment | None = None  # the log continues in a later segment than this
         self._chain: int | None = None  # the last one seen
-        with ExitStack() as stack:
-            self.store = stack.enter_context(Store(view))
-            self.sequencer = stack.enter_context(Sequencer(view, segment_size=SEGMENT))
-            self.log = stack.enter_context(Sequencer(view, segment_size=SEGMENT))
-            self.store.follow(self.log.client)
-            hear = partial(self.hear, "housekeeping")
-            stack.callback(Housekeeping(self.store, self.sequencer, hear).close)
-            for loop in (self._send, self._apply):
-                name = f"{loop.__name__} {self.node_id}"
-                thread = threading.Thread(target=self._run, args=(loop,), name=name, daemon=True)
-                thread.start()
-                stack.callback(thread.join, 5)
-            self._resources = stack.pop_all()
+        self._connect(segment_size=SEGMENT_ENTRIES)
+        for loop in (self._send, self._apply):
+            name = f"{loop.__name__} {self.node_id}"
+            thread = threading.Thread(target=self._run, args=(loop,), name=name, daemon=True)
+            thread.start()
+            self._resources.callback(thread.join, 5)
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:
         row = super().append(request_id, timeout)
@@ -73,9 +70,10 @@ class Broadcast(Sharing):
     # Into the log
 
     def _send(self) -> None:
-        if not self._slots.acquire(timeout=0.5):
+        """Send the next batch as one entry, without waiting for the log's answer."""
+        if not self._slots.acquire(timeout=WAIT_SECONDS):
             return
-        batch = self.next_batch(0.5, parts=PARTS)
+        batch = self.next_batch(WAIT_SECONDS, parts=BATCH_PARTS)
         try:
             if batch:
                 self.step("queued")
@@ -125,24 +123,32 @@ class Broadcast(Sharing):
         except Conflict:
             self._follow()
             return
-        try:
-            cursor = self._catch_up()
-            while not self.closed.is_set() and applier.node == self.store.node:
-                self._notice(cursor)
-                end = self._wait_beyond(cursor, 0.5)
-                self.hear(self._apply.__name__, None)
-                if end == cursor.position:  # nothing new for long, or another session has moved the region
-                    cursor = self._catch_up()
-                else:
-                    cursor = self._apply_entries(applier, cursor, self._read_ahead(cursor, end))
-        finally:
-            applier.close()
+        with closing(applier):
+            self._apply_log(applier)
+
+    def _apply_log(self, applier: Applier) -> None:
+        """Read the log in order, and apply it to this region's database. Every region runs this loop."""
+        cursor = self._catch_up()
+        while not self.closed.is_set() and applier.node == self.store.node:  # until a fail-over
+            end = self._wait_for_entries(cursor)
+            if end > cursor.position:
+                entries = self._read_ahead(cursor, end)
+                cursor = self._apply_entries(applier, cursor, entries)
+            else:  # nothing new; another session may have moved the cursor
+                cursor = self._catch_up()
+
+    def _wait_for_entries(self, cursor: Cursor) -> int:
+        """The position up to which the log can be read. It is the cursor's if no entry comes soon."""
+        self._notice(cursor)
+        end = self._wait_beyond(cursor, WAIT_SECONDS)
+        self.hear(self._apply.__name__, None)  # the log answers again
+        return end
 
     def _wait_beyond(self, cursor: Cursor, timeout: float) -> int:
         return self.unless_moved(cursor, partial(self.log.wait_beyond, cursor.position, timeout), cursor.position)
 
     def _read_ahead(self, cursor: Cursor, end: int) -> list[Entry]:
-        last = min(end, cursor.position + READ_AHEAD)
+        last = min(end, cursor.position + READ_AHEAD_ENTRIES)
         return self.unless_moved(cursor, partial(self.log.read, cursor.position + 1, last), [])
 
     def _apply_entries(self, applier: Applier, cursor: Cursor, entries: list[Entry]) -> Cursor:
@@ -167,17 +173,21 @@ class Broadcast(Sharing):
 
     def _notice(self, cursor: Cursor) -> None:
         """Fail what was sent to a chain that has ended: it will not be answered."""
-        before, self._chain = self._chain, cursor.chain
+        before = self._chain
+        self._chain = cursor.chain
         if before not in (None, cursor.chain):
             error = Indefinite(f"{self.node_id}: the chain has ended; it may have happened", node=self.node_id)
             self.fail(self.sent_requests(), error)
 
     def _follow(self) -> None:
+        """Answer the appends that another session has applied. Depose that session if it has stalled."""
         before = self.store.cursor()
         self._notice(before)
-        end = self._wait_beyond(before, PATIENCE)
-        if end > before.position and self.store.wait_for(before.position + 1, PATIENCE).place == before.place:
-            depose(self.store)
+        end = self._wait_beyond(before, PATIENCE_SECONDS)
+        if end > before.position:
+            after = self.store.wait_for(before.position + 1, PATIENCE_SECONDS)
+            if after.place == before.place:
+                depose(self.store)
         self._answer_known()
 
     def _catch_up(self) -> Cursor:

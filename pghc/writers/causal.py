@@ -19,18 +19,20 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
-from importlib import import_module
-from typing import Any
+from typing import Self
 
-from pghc.arguments import remaining
 from pghc.chain import Row
 from pghc.errors import Indefinite, PghcError
-from pghc.log import Entry, Log
+from pghc.plumbing.base import Step, may_have_happened, no_step
+from pghc.plumbing.batching import AHEAD_ENTRIES, GroupCommit
+from pghc.plumbing.contract import adapt_overrides
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.fold import fold
 from pghc.topology import Topology, View
-from pghc.writer import Base, Step, may_have_happened, no_step
-from pghc.writers.log import fold
 
-AHEAD = 64  # most entries that are inserted for other writers in one transaction
+__all__ = ["Causal", "Ended", "patience"]
+
+RETRY_SECONDS = 0.1
 
 
 def patience(topology: Topology) -> float:
@@ -42,25 +44,24 @@ class Ended(Indefinite):
     """A new chain has begun since the position was taken. Its rows may have been in the old one."""
 
 
-class InOrder(Base):
-    """The algorithm. `Causal`, in `pghc.writers.batched`, is this class behind a queue."""
+class Causal(GroupCommit):
+    """``append`` waits in a queue, whose threads call `write` with all appends that wait."""
 
     steps = ("numbered", "waited", "inserted")
-    ordered = exactly_once = uses_log = True
-    ordering = "log"
 
-    sequencer: Log  # takes positions
-    log: Log  # reads entries, in a session of its own
+    patience: float
 
     def __init__(self, view: View, step: Step = no_step) -> None:
         super().__init__(view, step)
         self.patience = patience(view.topology)
         self._completing = threading.Lock()
+        self._connect(stalled=self._catch_up)
+        self._start()
 
-    def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]:
+    def write(self, requests: Sequence[str], deadline: float | None = None) -> dict[str, Row]:
         """Append these in one entry of the log; returns the row of each. Raises as `append` does."""
         entry = Entry(self.node_id, tuple(requests))
-        position = self.sequencer.take(entry, remaining(deadline))
+        position = self.sequencer.take(entry, self._left(requests, deadline))
         with may_have_happened(self.node_id, f"log position {position} is taken"):
             self.step("numbered")
             rows: dict[str, Row] = {}
@@ -71,25 +72,25 @@ class InOrder(Base):
             self.step("inserted")
             return rows
 
-    def _wait_for_predecessors(self, position: int, requests: Sequence[str], deadline: float) -> None:
+    def _wait_for_predecessors(self, position: int, requests: Sequence[str], deadline: float | None = None) -> None:
         """Wait until this region has settled every position below. Insert the rows that do not arrive."""
         while True:
             cursor = self.store.wait_for(position - 1, 0)
             if cursor.position >= position - 1 or cursor.chain > position:  # or a new chain has begun
                 return
-            self._check_time(position, deadline)
+            self._check_time(position, self._left(requests, deadline))
             try:
                 first = cursor.position + 1
-                ahead = self.log.read(first, min(position - 1, cursor.position + AHEAD))
+                ahead = self.log.read(first, min(position - 1, cursor.position + AHEAD_ENTRIES))
                 if at_once := self._count_unreplicated(ahead, requests):
                     self._settle(first, ahead[:at_once])
                     self.store.wait_for(first + at_once - 1, self.patience)
                 elif self.store.wait_for(first, self.patience).position < first:  # their writer may be dead
                     self.complete(first, ahead)
             except PghcError:  # the primary or ZooKeeper is away; the position is ours, so trying again is safe
-                self.closed.wait(0.1)
+                self.closed.wait(RETRY_SECONDS)
 
-    def _insert(self, position: int, entry: Entry, deadline: float) -> dict[str, Row]:
+    def _insert(self, position: int, entry: Entry, deadline: float | None = None) -> dict[str, Row]:
         """Insert this writer's own entry. Returns the row of each request, or nothing if the caller must try again."""
         try:
             if rows := self._settle(position, [entry]):
@@ -97,8 +98,8 @@ class InOrder(Base):
         except Ended:
             raise
         except PghcError:
-            self.closed.wait(0.1)
-        self._check_time(position, deadline)
+            self.closed.wait(RETRY_SECONDS)
+        self._check_time(position, self._left(entry.requests, deadline))
         return {}
 
     def complete(self, first: int, entries: Sequence[Entry]) -> None:
@@ -108,6 +109,10 @@ class InOrder(Base):
                 self._settle(first, entries)
             finally:
                 self._completing.release()
+
+    def _catch_up(self, tip: int) -> None:
+        """Insert the missing rows of a region that has stalled behind the log while no append waits there."""
+        self.complete(*self._entries_ahead(tip))
 
     def _settle(self, first: int, entries: Sequence[Entry]) -> dict[str, Row]:
         """Insert the rows of these entries, which begin at log position ``first``. Returns the row of each request.
@@ -121,8 +126,10 @@ class InOrder(Base):
         if settled < 0:
             return {}
         new, rows, requests = fold(cursor, entries[settled:], known)
-        if new != cursor and not self.store.apply(cursor, new, rows, requests):
-            return {}
+        if new != cursor:
+            self.check_chain(cursor.chain)
+            if not self.store.apply(cursor, new, rows, requests):
+                return {}
         return known | {request: row for (request, _, _), row in zip(requests, rows, strict=True)}
 
     def _count_unreplicated(self, entries: Sequence[Entry], requests: Sequence[str]) -> int:
@@ -133,16 +140,25 @@ class InOrder(Base):
                 return number
         return len(entries)
 
-    def _check_time(self, position: int, deadline: float) -> None:
-        if self.closed.is_set() or time.monotonic() > deadline:
+    def _check_time(self, position: int, seconds_left: float) -> None:
+        if self.closed.is_set() or seconds_left < 0:
             raise Indefinite(
                 f"{self.node_id}: log position {position} is taken, but entries before it have not arrived in time",
                 "Its entry will be in the chain once they do. Retry with the same request id to see it",
                 node=self.node_id,
             )
 
+    def _left(self, requests: Sequence[str], deadline: float | None = None) -> float:
+        """Seconds until ``deadline``. Without one, until the last caller of these requests gives up."""
+        return (self.until(requests) if deadline is None else deadline) - time.monotonic()
 
-def __getattr__(name: str) -> Any:  # released names
-    if name in ("Causal", "THREADS"):
-        return getattr(import_module("pghc.writers.batched"), name)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    # For released programs
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        adapt_overrides(cls, Causal.write, Causal._wait_for_predecessors, Causal._insert)  # these may lack ``deadline``
+
+    @property
+    def writer(self) -> Self:
+        """The object that has `write`, as in `Batches`."""
+        return self

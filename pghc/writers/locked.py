@@ -14,13 +14,15 @@ from __future__ import annotations
 import time
 from contextlib import ExitStack
 
-from pghc.arguments import canonical, deadline_after
 from pghc.chain import Row, successor
 from pghc.errors import Conflict, Unavailable
-from pghc.mutex import Mutex
-from pghc.store import Store
+from pghc.plumbing.arguments import canonical, deadline_after
+from pghc.plumbing.base import Base, Step, may_have_happened, no_step
+from pghc.plumbing.mutex import Mutex
+from pghc.plumbing.store import Store
 from pghc.topology import View
-from pghc.writer import Base, Step, may_have_happened, no_step
+
+__all__ = ["Locked"]
 
 
 class Locked(Base):
@@ -28,7 +30,8 @@ class Locked(Base):
     ordered = True
 
     def __init__(self, view: View, step: Step = no_step) -> None:
-        self.view, self.step = view, step
+        super().__init__(step=step)
+        self.view = view
         with ExitStack() as stack:
             self.store = stack.enter_context(Store(view))
             self.mutex = stack.enter_context(Mutex(view, "chain"))
@@ -36,7 +39,8 @@ class Locked(Base):
             self._resources = stack.pop_all()
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:
-        request_id, deadline = canonical(request_id), deadline_after(timeout)
+        request_id = canonical(request_id)
+        deadline = deadline_after(timeout)
         base = self.store.cursor(timeout).chain
         self.join(self.view, base, deadline - time.monotonic())
         with self.mutex.hold(deadline - time.monotonic()):

@@ -10,10 +10,12 @@ from __future__ import annotations
 
 import time
 
-from pghc.arguments import canonical, deadline_after
 from pghc.chain import Row, successor
 from pghc.errors import Conflict, WrongKind
-from pghc.writer import Base
+from pghc.plumbing.arguments import canonical, deadline_after
+from pghc.plumbing.base import Base
+
+__all__ = ["Naive"]
 
 
 class Naive(Base):
@@ -21,7 +23,8 @@ class Naive(Base):
     alone = True
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:
-        request_id, deadline = canonical(request_id), deadline_after(timeout)
+        request_id = canonical(request_id)
+        deadline = deadline_after(timeout)
         while True:
             chain = self.store.cursor(deadline - time.monotonic()).chain
             row = successor(self.store.last(deadline - time.monotonic()), self.node_id)

@@ -9,17 +9,17 @@ from __future__ import annotations
 import time
 from functools import cached_property
 
-from pghc.arguments import canonical, deadline_after
 from pghc.chain import ROOT, Row, link
-from pghc.log import Entry, Log
-from pghc.writer import Base, may_have_happened
+from pghc.plumbing.arguments import canonical, deadline_after
+from pghc.plumbing.base import Base, may_have_happened
+from pghc.plumbing.entries import Entry
+
+__all__ = ["Numbered"]
 
 
 class Numbered(Base):
     steps = ("numbered", "inserted")
     uses_log = True
-
-    sequencer: Log
 
     @cached_property
     def base(self) -> int:
@@ -27,7 +27,8 @@ class Numbered(Base):
         return self.store.cursor().chain
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:
-        request_id, deadline = canonical(request_id), deadline_after(timeout)
+        request_id = canonical(request_id)
+        deadline = deadline_after(timeout)
         base = self.store.cursor(timeout).chain  # numbers count from the log position where the chain began
         position = self.sequencer.take(Entry(self.node_id, (request_id,)), deadline - time.monotonic())
         number = position - base

@@ -9,13 +9,12 @@ from functools import partial
 import pytest
 from clusters import begun, embedded, near
 
-from pghc import mutex, sequencer
 from pghc.cluster import Backend
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import PghcError
-from pghc.plumbing import orderings
+from pghc.plumbing import mutex, orderings, sequencer
+from pghc.plumbing.zookeeper import MAX_SESSION_SECONDS, connect
 from pghc.topology import View
-from pghc.zookeeper import LONGEST, connect
 
 
 @pytest.fixture
@@ -34,7 +33,7 @@ def views(cluster: Backend, monkeypatch: pytest.MonkeyPatch) -> dict[str, View]:
     its connection is done again and stands in the log twice, and tests count positions.
     """
     for module in (mutex, sequencer, orderings):
-        monkeypatch.setattr(module, "connect", partial(connect, session=LONGEST))
+        monkeypatch.setattr(module, "connect", partial(connect, session=MAX_SESSION_SECONDS))
     return begun(cluster)
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from pghc.arguments import remaining
 from pghc.errors import Indefinite
-from pghc.log import Entry
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.fold import fold
 from pghc.writers import Base, may_have_happened
-from pghc.writers.log import fold
 
 
 class Mine(Base):

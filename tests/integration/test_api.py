@@ -28,8 +28,10 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.errors import Unavailable
 from pghc.faults.injection import Faults
 from pghc.lab.lab import Lab
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Reader, Store
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.workload import chains, runs
 from pghc.writers import open_writer
 

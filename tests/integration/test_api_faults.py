@@ -19,7 +19,7 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.faults.injection import Faults
 from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import schedule
-from pghc.store import Store
+from pghc.plumbing.store import Store
 from pghc.verify import history
 from pghc.verify.checker import check
 from pghc.verify.history import Read, Recorder

@@ -17,10 +17,13 @@ from pghc.chain import successor
 from pghc.cluster import Backend
 from pghc.errors import ClusterError, Conflict, Indefinite, PghcError
 from pghc.faults.injection import Faults
-from pghc.mutex import Mutex
 from pghc.plumbing import housekeeping
-from pghc.sequencer import LOG, Entry, Segment, Sequencer
-from pghc.store import Cursor, Reader, Store
+from pghc.plumbing.entries import LOG, Entry, Segment
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.mutex import Mutex
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.workload import chains
 from pghc.writers import open_writer
@@ -414,7 +417,7 @@ def test_a_region_that_stands_still_is_brought_forward_though_nobody_waits_there
 ) -> None:
     for region in views:  # each API's own writer would do it after 10 s, and the mesh would bring the row
         stack.enter_context(Faults(cluster).kill(f"{region}-api"))
-    monkeypatch.setattr(housekeeping, "STANDSTILL", 2)
+    monkeypatch.setattr(housekeeping, "STALLED_TURNS", 2)
     view = next(iter(views.values()))
     writer = stack.enter_context(open_writer("causal", view))
     first = writer.append(new_id())
@@ -455,7 +458,7 @@ def test_a_writer_whose_opening_fails_leaves_nothing_behind(
     def refuse(*_: object, **__: object) -> None:
         raise ClusterError(f"{away} is away")
 
-    where = "pghc.store.Store.cursor" if away == "primary" else "pghc.sequencer.Sequencer._load"
+    where = "pghc.plumbing.store.Store.cursor" if away == "primary" else "pghc.plumbing.sequencer.Sequencer._load"
     opened = None
     with patch(where, refuse):
         try:

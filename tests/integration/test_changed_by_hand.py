@@ -15,7 +15,8 @@ from pghc.cluster import changes
 from pghc.cluster.failover.servers import connected
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import ClusterError
-from pghc.store import Reader, complete
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.reader import Reader
 from pghc.verify.audit import audit
 
 RARE = {
@@ -118,7 +119,7 @@ def test_a_verification_that_waits_for_a_new_chain_finds_nothing_missing(cluster
     with (
         Reader(view, view.primary(), timeout=60) as reader,
         ThreadPoolExecutor() as pool,
-        psycopg.connect(**complete(view.conninfo(view.primary(), admin=True))) as admin,
+        psycopg.connect(**libpq_options(view.conninfo(view.primary(), admin=True))) as admin,
     ):
         admin.execute("select pghc.begin(position + 1) from pghc.cursor")
         verdict = pool.submit(audit, reader)

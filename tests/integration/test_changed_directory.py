@@ -13,8 +13,8 @@ from waiting import until
 
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
-from pghc.store import Reader
-from pghc.topology import parse
+from pghc.cluster.topologies import parse
+from pghc.plumbing.reader import Reader
 from pghc.writers import new_request_id, open_writer
 
 REGIONS = [{"name": name, "latitude": 0, "longitude": 0, "replicas": 0} for name in ("r1", "r2")]

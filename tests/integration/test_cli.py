@@ -29,8 +29,10 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
 from pghc.lab.lessons import judge
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Reader, Store
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.verify.history import Recorder
 from pghc.workload import chains, runs
 from pghc.workload.ends import ENDS

@@ -3,7 +3,8 @@
 from clusters import begun
 
 from pghc import Clients, not_older
-from pghc.sequencer import Entry, Sequencer
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.sequencer import Sequencer
 from pghc.writers import new_request_id, open_writer
 
 

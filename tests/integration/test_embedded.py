@@ -31,10 +31,11 @@ from pghc.cluster.backends import BACKENDS, open_backend
 from pghc.cluster.local import ports
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
+from pghc.cluster.topologies import parse
 from pghc.errors import BadInput, ClusterError, NotRunning
-from pghc.store import Reader
-from pghc.topology import Topology, parse
-from pghc.zookeeper import connect
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.zookeeper import connect
+from pghc.topology import Topology
 
 ROOT = os.geteuid() == 0
 T = TypeVar("T")
@@ -481,7 +482,7 @@ def starter(directory: Path, *, owner: bool, then: str) -> subprocess.Popen[str]
         import sys, time
         from pathlib import Path
         from pghc.cluster.local.embedded import Embedded
-        from pghc.topology import parse
+        from pghc.cluster.topologies import parse
         places = [dict(name=name, latitude=0, longitude=0, replicas=0) for name in ("r1", "r2")]
         topology = parse(dict(regions=places, delays_ms={{"r1 r2": 5}}))
         backend = Embedded(Path({str(directory)!r}), topology, owner={owner})

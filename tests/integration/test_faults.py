@@ -15,8 +15,8 @@ from pghc.cluster import State
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
+from pghc.plumbing.zookeeper import connect
 from pghc.workload.runs import Crew, run
-from pghc.zookeeper import connect
 
 #: Seconds for what works, on a busy machine.
 PATIENCE = 60.0

@@ -11,7 +11,9 @@ from waiting import until
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import PghcError, Unavailable
 from pghc.faults.injection import Faults
-from pghc.sequencer import LOG_BYTES, Entry, Sequencer
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.truncation import LOG_BYTES
 from pghc.workload.runs import Crew, run
 from pghc.writers import open_writer
 

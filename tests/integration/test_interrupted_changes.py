@@ -17,7 +17,6 @@ from appending import check_nothing_lost
 from replacing import data_of, followers
 from waiting import until
 
-from pghc import terms
 from pghc.chain import Row
 from pghc.cluster import mesh
 from pghc.cluster.failover import copies
@@ -25,13 +24,15 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import drop_subscription, subscription
 from pghc.errors import ClusterError, Conflict, Indefinite, Unavailable
 from pghc.faults.injection import Faults
-from pghc.sequencer import Sequencer
-from pghc.store import Primary, complete
+from pghc.plumbing import terms
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.reader import Primary
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.zookeeper import connect
 from pghc.topology import View
 from pghc.workload import chains
 from pghc.workload.chains import begin_chain
 from pghc.writers import new_request_id, open_writer
-from pghc.zookeeper import connect
 
 pytestmark = pytest.mark.slow
 
@@ -198,7 +199,7 @@ def test_links_that_are_off_for_a_reason_stay_off_when_the_next_beginning_fails(
     first, second, _ = views = views_of(lossy)
     with Sequencer(first) as log:
         position = log.begin_chain(after=0)
-    with psycopg.connect(**complete(second.conninfo(second.primary()))) as reader:
+    with psycopg.connect(**libpq_options(second.conninfo(second.primary()))) as reader:
         reader.execute("select count(*) from public.chain")  # in a transaction that stays open
         with pytest.raises(ClusterError, match=f"{second.primary()}.*lock timeout"):
             mesh.reset(views, position, timeout=20)
@@ -309,7 +310,7 @@ def test_a_run_that_is_interrupted_while_it_begins_has_begun_everywhere(lossy: E
     _, second, _ = views_of(lossy)
     command = [sys.executable, "-m", "pghc", "run", "--seconds", "30", "--dir", str(lossy.directory)]
     with ExitStack() as stack:
-        reader = stack.enter_context(psycopg.connect(**complete(second.conninfo(second.primary()))))
+        reader = stack.enter_context(psycopg.connect(**libpq_options(second.conninfo(second.primary()))))
         reader.execute("select count(*) from public.chain")  # in a transaction, for which the beginning waits
         run = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
         stack.callback(run.kill)

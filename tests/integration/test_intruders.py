@@ -17,7 +17,9 @@ from pghc.cluster import Backend
 from pghc.errors import ClusterError, Indefinite, PghcError
 from pghc.faults.injection import Faults
 from pghc.plumbing import housekeeping
-from pghc.sequencer import APPLIED, VOID, Entry, Segment, Sequencer
+from pghc.plumbing.entries import VOID, Entry, Segment
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.truncation import APPLIED
 from pghc.topology import View
 from pghc.workload import chains
 from pghc.writers import Writer, open_writer
@@ -175,7 +177,7 @@ def test_an_entry_that_somebody_deleted_is_not_taken_for_void(views: dict[str, V
 def test_where_an_entry_was_deleted_before_all_had_it_an_append_is_refused_and_says_why(
     views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch, kind: type[Causal | Broadcast]
 ) -> None:
-    monkeypatch.setattr(housekeeping, "STANDSTILL", 2)
+    monkeypatch.setattr(housekeeping, "STALLED_TURNS", 2)
     writer = stack.enter_context(kind(next(iter(views.values()))))
     writer.append(new_id())
     lost, segment = writer.sequencer.tip() + 1, writer.sequencer._segments[-1]

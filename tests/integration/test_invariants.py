@@ -24,9 +24,14 @@ from pghc.cluster import Backend
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import Behind, ClusterError, Conflict, Indefinite, Unavailable
 from pghc.faults.injection import Faults
-from pghc.sequencer import Entry, Segment, Sequencer, position_of
-from pghc.store import Applier, Cursor, Reader, Store, complete, depose
-from pghc.terms import succeed
+from pghc.plumbing.applier import Applier, depose
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.entries import Entry, Segment, position_of
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
+from pghc.plumbing.terms import succeed
 from pghc.topology import View
 from pghc.verify.checker import verify_chain
 from pghc.workload import chains, runs
@@ -443,7 +448,10 @@ def test_8_a_copy_that_is_still_being_made_counts_as_no_replica(cluster: Backend
     [(place, flushed)] = primary.rows("select l::text, (l - '0/0')::bigint from pg_current_wal_flush_lsn() l")
 
     def counted(name: str) -> int | None:
-        at = complete(view.conninfo(primary.node, admin=True)) | {"replication": "database", "application_name": name}
+        at = libpq_options(view.conninfo(primary.node, admin=True)) | {
+            "replication": "database",
+            "application_name": name,
+        }
         with closing(psycopg.connect(**at)) as connection:
             stream = connection.pgconn
             stream.exec_(f"CREATE_REPLICATION_SLOT {name} TEMPORARY PHYSICAL".encode())

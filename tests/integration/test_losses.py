@@ -23,9 +23,10 @@ from pghc.cluster.mesh import subscription, wait_for_mesh
 from pghc.errors import BadInput, ClusterError, Indefinite
 from pghc.faults.injection import Faults
 from pghc.lab.lab import Lab
-from pghc.mutex import Mutex
-from pghc.sequencer import Sequencer
-from pghc.store import Primary, Reader, Store
+from pghc.plumbing.mutex import Mutex
+from pghc.plumbing.reader import Primary, Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.writers import new_request_id, open_writer
 

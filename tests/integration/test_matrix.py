@@ -16,13 +16,13 @@ from pghc.chain import Row
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import subscription
 from pghc.errors import PghcError
-from pghc.store import Primary
+from pghc.plumbing.reader import Primary
+from pghc.plumbing.zookeeper import SESSION_SECONDS
 from pghc.topology import View
 from pghc.verify.history import Final
 from pghc.workload.chains import begin_chain
 from pghc.workload.runs import Crew, Run, run
 from pghc.writers import NAMES, open_writer, writer_class
-from pghc.zookeeper import SESSION_SECONDS
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

@@ -26,9 +26,12 @@ from pghc.cluster.failover import joining
 from pghc.errors import BadInput, ClusterError, Conflict, Indefinite, PghcError, Unavailable, WrongKind
 from pghc.faults.injection import Faults
 from pghc.plumbing import batching, housekeeping
-from pghc.plumbing.batching import Sharing
-from pghc.sequencer import Entry, Segment, Sequencer, position_of
-from pghc.store import Cursor, Reader, Store
+from pghc.plumbing.entries import Entry, Segment, position_of
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.queue import Queued
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.verify.checker import verify_chain
 from pghc.workload import chains
@@ -146,8 +149,8 @@ def test_a_students_writer_of_twenty_lines_gets_the_queue_and_the_guard_of_the_o
 def test_waiting_appends_share_the_next_entry_with_the_callers_that_were_just_answered(
     views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(batching, "STALLED", 100)  # no pause of a busy machine ends a wait
-    monkeypatch.setattr(batching, "LINGER", 100)
+    monkeypatch.setattr(batching, "STALLED_SECONDS", 100)  # no pause of a busy machine ends a wait
+    monkeypatch.setattr(batching, "LINGER_SHARE", 100)
     numbered, proceed = threading.Event(), threading.Event()
     writer = stack.enter_context(Causal(views["eu-west"], lambda _step: (numbered.set(), proceed.wait(60))))
     first = writer.submit_many([new_id() for _ in range(3)], 20)
@@ -163,11 +166,11 @@ def test_waiting_appends_share_the_next_entry_with_the_callers_that_were_just_an
     until(lambda: not writer._in_flight, 20)
 
 
-@pytest.mark.parametrize(("limit", "timeout"), [(batching.STALLED, 1000), (1000, 20)])
+@pytest.mark.parametrize(("limit", "timeout"), [(batching.STALLED_SECONDS, 1000), (1000, 20)])
 def test_an_append_waits_for_a_stalled_entry_neither_long_nor_for_much_of_its_time(
     views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch, limit: float, timeout: float
 ) -> None:
-    monkeypatch.setattr(batching, "STALLED", limit)
+    monkeypatch.setattr(batching, "STALLED_SECONDS", limit)
     stalled, over = threading.Event(), threading.Event()
 
     def stall_once(_step: str) -> None:
@@ -322,7 +325,7 @@ def test_a_full_log_refuses_appends_and_names_the_region_that_is_behind(
 ) -> None:
     us, eu = list(views)[:2]
     monkeypatch.setattr(housekeeping, "LOG_BYTES", 100_000)
-    monkeypatch.setattr(housekeeping, "FEW", 5)
+    monkeypatch.setattr(housekeeping, "SMALL_LOG_ENTRIES", 5)
     writers = [stack.enter_context(open_writer("broadcast", view)) for view in views.values()]
     assert writers[1].append(new_id()).zk_id == 1
     answered, log = 1, stack.enter_context(Sequencer(views[eu]))
@@ -610,7 +613,7 @@ def test_reading_the_log_waits_for_no_housekeeping(
         during.append(sum(began < first and last < ended for first, last in reads.copy()))
 
     writer = stack.enter_context(open_writer(name, views[far_from_the_leader(cluster, views)]))
-    assert isinstance(writer, Sharing)
+    assert isinstance(writer, Queued)
     position = writer.append(new_id(), 20) and writer.store.cursor().position
     monkeypatch.setattr(Sequencer, "_report", watched)  # a message to the leader and back: 0.3 s
     monkeypatch.setattr(Sequencer, "reports", lambda *_: dict.fromkeys(views, 0))  # so each turn has progress to report

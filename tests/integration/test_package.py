@@ -83,7 +83,7 @@ def test_the_wheel_carries_the_package_the_lessons_the_bench_and_the_licence_and
     wanted = {str(path) for path in package if "__pycache__" not in path.parts}
     about = f"pghc-{VERSION}.dist-info/"
     assert {name for name in carried if not name.startswith(about)} == wanted
-    assert {"pghc/topology.toml", "pghc/schema.sql", "pghc/live/static/live.js", "pghc/py.typed"} <= wanted
+    assert {"pghc/topology.toml", "pghc/plumbing/schema.sql", "pghc/live/static/live.js", "pghc/py.typed"} <= wanted
     assert carried[f"{about}licenses/LICENSE"] == (ROOT / "LICENSE").read_bytes()
     metadata = message_from_bytes(carried[f"{about}METADATA"])
     assert metadata["License-Expression"] == "Apache-2.0"

@@ -16,8 +16,9 @@ from pghc.chain import Row
 from pghc.cluster import Backend
 from pghc.errors import Indefinite, PghcError, Unavailable
 from pghc.faults.injection import Faults
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Store
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
 from pghc.verify.checker import verify_chain
 from pghc.workload import runs

@@ -12,10 +12,13 @@ from clusters import SCRATCH_SCHEMA, scratch_database
 from kazoo.exceptions import ConnectionLoss
 
 from pghc.cluster import Backend
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput
-from pghc.store import BoundedConnection, Reader, Store, complete
-from pghc.topology import View, load
-from pghc.zookeeper import LOST, connect, session_for
+from pghc.plumbing.connections import BoundedConnection, libpq_options
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.store import Store
+from pghc.plumbing.zookeeper import LOST, connect, session_for
+from pghc.topology import View
 
 
 def test_no_append_fails_because_the_database_was_restarted_before(views: dict[str, View], stack: ExitStack) -> None:
@@ -95,7 +98,7 @@ def test_a_connection_ends_its_waits_with_every_version_of_psycopg_that_is_allow
     monkeypatch.setattr(psycopg.Connection, "wait", wait)
     monkeypatch.delattr(psycopg.errors, "_WaitTimeout", raising=False)
     view = cluster.view("us-east")
-    with BoundedConnection.connect(**complete(view.conninfo(view.primary())), autocommit=True) as connection:
+    with BoundedConnection.connect(**libpq_options(view.conninfo(view.primary())), autocommit=True) as connection:
         assert connection.execute("select 1").fetchone() == (1,)
         connection.seconds = 0.3
         began = time.monotonic()

@@ -15,7 +15,7 @@ from clusters import begun
 from pghc.chain import Row, extend
 from pghc.cluster import Backend
 from pghc.errors import BadInput
-from pghc.store import Primary, Reader
+from pghc.plumbing.reader import Primary, Reader
 from pghc.verify import audit as auditing
 from pghc.verify.audit import audit, audit_regions
 
@@ -59,7 +59,7 @@ def by_definition(rows: list[Row], anchor: int) -> list[tuple[int, str, str, str
 
 
 def damaged(rows: list[Row], chance: random.Random) -> list[Row]:
-    """The rows with up to three things wrong, more often than not near where two sessions meet."""
+    """The rows with up to three things wrong, most often at its ends or in its middle."""
     rows = list(rows)
     for _ in range(chance.randrange(4)):
         at = chance.choice([MIDDLE - 1, MIDDLE, MIDDLE + 1, 0, len(rows) - 1, chance.randrange(len(rows))])
@@ -74,15 +74,14 @@ def damaged(rows: list[Row], chance: random.Random) -> list[Row]:
     return rows
 
 
-@pytest.mark.parametrize("share", [LENGTH, 10], ids=["one session", "two sessions"])
-def test_sql_and_python_find_the_same_anomalies(admin: Reader, share: int) -> None:
+def test_sql_and_python_find_the_same_anomalies(admin: Reader) -> None:
     whole = list(extend(None, ("us-east-primary" for _ in range(LENGTH))))
     for seed in range(60):
         chance = random.Random(seed)
         rows = damaged(whole, chance)
         last = chance.choice([None, 1, 20, LENGTH + 5])
         load(admin, rows)
-        anchor, count, anomalies = admin.anomalies(last, share=share)
+        anchor, count, anomalies = admin.anomalies(last)
         assert anchor == (rows[-min(last, len(rows))].zk_id - 1 if last else 0)
         assert count == min(len(rows), last or LENGTH), seed
         assert anomalies == by_definition(rows, anchor), (seed, last)

@@ -11,9 +11,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
 
+from pghc.cluster.topologies import parse
 from pghc.cluster.wan import WINDOW, Wan
 from pghc.errors import BadInput
-from pghc.topology import Address, Topology, parse
+from pghc.topology import Address, Topology
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 

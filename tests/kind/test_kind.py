@@ -25,7 +25,7 @@ from pghc.cluster.kubernetes.kind import SELECTOR, Kind
 from pghc.cluster.kubernetes.manifests import Images, write
 from pghc.errors import PghcError
 from pghc.faults.injection import Faults
-from pghc.store import Reader
+from pghc.plumbing.reader import Reader
 from pghc.topology import View
 from pghc.verify.audit import audit_regions
 from pghc.workload.latency import round_trips

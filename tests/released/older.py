@@ -11,10 +11,11 @@ from contextlib import closing
 from pathlib import Path
 from uuid import uuid4
 
+from pghc.store import Primary
+
 from pghc.cluster import replacing
 from pghc.cluster.local.embedded import Embedded
 from pghc.live import show
-from pghc.store import Primary
 from pghc.workload.runs import run
 from pghc.writers import open_writer
 

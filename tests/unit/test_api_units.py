@@ -26,9 +26,10 @@ from pghc.api import Settings, create, service
 from pghc.api.app import request_id_of
 from pghc.api.problems import problem_of
 from pghc.api.reads import NeverGiven
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput, Behind, Conflict, Indefinite, PghcError, Unavailable
 from pghc.lab.lab import Patient
-from pghc.topology import Address, Credentials, View, load
+from pghc.topology import Address, Credentials, View
 
 TOPOLOGY = load()
 VIEW = View(

@@ -20,6 +20,7 @@ from hypothesis import strategies as st
 
 from pghc.chain import Row
 from pghc.cluster.surroundings import python_environment
+from pghc.cluster.topologies import load
 from pghc.faults.schedule import Event as Fault
 from pghc.lab import capstone, exercises
 from pghc.lab.capstone import (
@@ -35,7 +36,6 @@ from pghc.lab.capstone import (
 )
 from pghc.lab.checking import unwritten
 from pghc.lab.judging import Numbers
-from pghc.topology import load
 from pghc.verify.checker import check
 from pghc.verify.history import Event
 from pghc.writers import NAMES, Base, writer_class

@@ -26,22 +26,23 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from kazoo.exceptions import CancelledError, ConnectionLoss, RolledBackError
+from stand_ins import a_sequencer
 from waiting import until
 
-from pghc import arguments
 from pghc.chain import Row
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput, Behind, ClusterError, Conflict, Indefinite, PghcError, Unavailable, WrongKind
-from pghc.log import Log
-from pghc.mutex import Mutex, Register, _acquire
-from pghc.plumbing import batching, connecting, orderings
-from pghc.plumbing.batching import Sharing
-from pghc.sequencer import Entry, Segment, Sequencer
-from pghc.store import BoundedConnection, Cursor, Reader
-from pghc.topology import Credentials, View, load
+from pghc.plumbing import arguments, base, batching, orderings, queue
+from pghc.plumbing.connections import BoundedConnection
+from pghc.plumbing.entries import Entry, Segment
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.mutex import Mutex, Register, _acquire
+from pghc.plumbing.queue import Queued
+from pghc.plumbing.reader import Reader
+from pghc.topology import Credentials, View
 from pghc.workload import chains
 from pghc.workload.lease import InUse
 from pghc.writers import NAMES, broadcast, causal, locked, naive, new_request_id, numbered, writer_class
-from pghc.writers.causal import InOrder
 
 VIEW = View("us-east", load(), {}, Credentials())
 MODULES = {"naive": naive, "numbered": numbered, "locked": locked, "causal": causal, "broadcast": broadcast}
@@ -263,6 +264,11 @@ class World:
     client = None
     before_taking: Callable[[float], object] = staticmethod(lambda _timeout: None)
 
+    def checked(self, _view: View, check: Callable[[float], object]) -> Self:
+        """In place of `CheckedSequencer`."""
+        self.before_taking = check
+        return self
+
     def mark(self, _chain: int, _ordering: str, _timeout: float | None = None) -> None: ...
 
     def follow(self, _client: object) -> None: ...
@@ -282,6 +288,8 @@ def opened(name: str, world: World) -> Iterator[Any]:
     clock = SimpleNamespace(monotonic=lambda: world.now) if world.delays is not None else time
     stands_in = {
         "Store": lambda *_: world,
+        "LoneStore": lambda *_: world,
+        "CheckedSequencer": world.checked,
         "Sequencer": lambda *_, **__: world,
         "Mutex": lambda *_: nullcontext(mutex),
         "Housekeeping": lambda *_: world,
@@ -290,16 +298,14 @@ def opened(name: str, world: World) -> Iterator[Any]:
     }
     client = SimpleNamespace(end=lambda: None)
     stands_in["connect"] = lambda _, timeout: world.call("connect", timeout, lambda: client)
-    stands_in["ordering"] = lambda _, *of: world.ordering(*of)
+    stands_in["decide"] = lambda _, *of: world.ordering(*of)
     with ExitStack() as stack:
-        for each in (module, arguments, batching, connecting, orderings):
+        for each in (module, arguments, base, batching, orderings, queue):
             found = {name: stand_in for name, stand_in in stands_in.items() if hasattr(each, name)}
-            if each is connecting:
-                del found["connect"]  # its own function of this name
             if found:
                 stack.enter_context(patch.multiple(each, **found))
         writer = stack.enter_context(writer_class(name)(VIEW))  # type: ignore[call-arg]
-        getattr(writer, "writer", writer).patience = 0.02
+        writer.patience = 0.02
         yield writer
 
 
@@ -311,7 +317,7 @@ def outcome(writer: Any, request: str, timeout: float) -> Row | BaseException:
     return row
 
 
-def noted(writer: Sharing) -> list[str]:
+def noted(writer: Queued) -> list[str]:
     """From now on each request that the writer is about to send, as often as it does; noted under the writer's lock."""
     noted: list[str] = []
     mark = writer._sent.update
@@ -355,7 +361,7 @@ def test_after_the_first_byte_that_may_have_reached_the_log_every_error_is_indef
             if writer.exactly_once:
                 world.append(OTHERS)
             world.script = World(script).script
-            on_the_way = noted(writer) if isinstance(writer, Sharing) else []
+            on_the_way = noted(writer) if isinstance(writer, Queued) else []
             answer = outcome(writer, request, 0.25)
             before = len(on_the_way)
             if not isinstance(answer, Row) and any(not fault.error for _, fault in script):
@@ -568,7 +574,7 @@ def test_after_a_fail_over_to_a_replica_that_has_less_an_append_waits_again_for_
             world.released.set()
 
     with opened("causal", world) as writer:
-        writer.writer.step = fail_over
+        writer.step = fail_over
         row = outcome(writer, request, 60)
     assert world.released.is_set()
     assert [row.zk_id for row in (world.rows[OTHERS.requests[0]], world.rows[request])] == [1, 2]
@@ -620,6 +626,11 @@ def test_a_writer_waits_longer_than_the_slowest_link_of_its_own_topology_takes()
 # The lock
 
 
+def a_mutex(lock: SimpleNamespace) -> Mutex:
+    with patch("pghc.plumbing.mutex.connect", return_value=Mock(Lock=lambda *_: lock)):
+        return Mutex(VIEW, "test")
+
+
 def a_lock(**calls: Any) -> SimpleNamespace:
     """kazoo's, as far as the mutex looks at it."""
     return SimpleNamespace(release=Mock(), client=MagicMock(), path="/lock", prefix="ours", **calls)
@@ -630,9 +641,7 @@ def a_lock(**calls: Any) -> SimpleNamespace:
 )
 def test_a_lock_is_held_only_if_it_was_had(answers: list[Any], had: bool) -> None:
     lock = a_lock(acquire=Mock(side_effect=answers), cancel=Mock())
-    mutex = Mutex.__new__(Mutex)
-    mutex.region, mutex._path = "us-east", "/lock"
-    mutex.client = SimpleNamespace(Lock=lambda *_: lock)
+    mutex = a_mutex(lock)
     inside = []
     with nullcontext() if had else pytest.raises(Unavailable, match="nothing was written"), mutex.hold(200):
         inside.append(True)
@@ -645,9 +654,7 @@ def test_what_an_attempt_on_a_broken_connection_has_left_is_taken_back_once_it_i
     getattr(lock, what).side_effect = ConnectionLoss()
     lock.client.sync.side_effect = [ConnectionLoss(), None]
     lock.client.get_children.return_value = ["another's-1", "ours-2"]
-    mutex = Mutex.__new__(Mutex)
-    mutex.region, mutex._path = "us-east", "/lock"
-    mutex.client = SimpleNamespace(Lock=lambda *_: lock)
+    mutex = a_mutex(lock)
     with suppress(Unavailable), mutex.hold(0.2):
         pass
     until("it is taken back", lambda: lock.client.delete.called, seconds=60)
@@ -657,9 +664,7 @@ def test_what_an_attempt_on_a_broken_connection_has_left_is_taken_back_once_it_i
 def test_a_lock_that_is_had_too_late_is_given_back() -> None:
     late = threading.Event()
     lock = a_lock(acquire=lambda timeout: late.wait(60), cancel=late.set)
-    mutex = Mutex.__new__(Mutex)
-    mutex.region, mutex._path = "us-east", "/lock"
-    mutex.client = SimpleNamespace(Lock=lambda *_: lock)
+    mutex = a_mutex(lock)
     with pytest.raises(Unavailable), mutex.hold(0.1):
         pytest.fail("it was not had")
     until("it is given back", lambda: lock.release.called, seconds=60)
@@ -683,9 +688,7 @@ def test_a_lock_that_is_had_at_the_moment_in_which_it_is_given_up_is_given_back(
         return stand_still
 
     lock = a_lock(acquire=acquire, cancel=had.set)
-    mutex = Mutex.__new__(Mutex)
-    mutex.region, mutex._path = "us-east", "/lock"
-    mutex.client = SimpleNamespace(Lock=lambda *_: lock)
+    mutex = a_mutex(lock)
     before = sys.gettrace()
     sys.settrace(stand_still)
     try:
@@ -726,9 +729,7 @@ def test_a_position_is_refused_for_certain_only_if_nothing_was_created(
         if error := next(errors, None):
             raise copy(error)
 
-    sequencer = Log.__new__(Log)
-    sequencer.region, sequencer.timeout, sequencer.segment_size = "us-east", 0.01, 1 if last else 99
-    sequencer._segments, sequencer._doubted = [segment], False
+    sequencer = a_sequencer(segment, timeout=0.01, segment_size=1 if last else 99)
     replaced = {"_create": create, "await_room": meet, "next_segment": meet, "rotate": meet}
     with patch.multiple(sequencer, **replaced):
         try:
@@ -750,8 +751,7 @@ def raising(error: Exception) -> Callable[..., None]:
 
 
 def test_to_begin_a_chain_keeps_its_time() -> None:
-    sequencer = Sequencer.__new__(Sequencer)
-    sequencer.timeout = 1.0
+    sequencer = a_sequencer(timeout=1.0)
     spent: list[float] = []
 
     def slow(timeout: float, answer: Any) -> Any:
@@ -765,7 +765,7 @@ def test_to_begin_a_chain_keeps_its_time() -> None:
             rotate=lambda timeout=None, base=0: slow(timeout, Segment(2, base)),
             take=lambda entry, timeout=None: slow(timeout, 9),
         ),
-        patch("pghc.sequencer.time", SimpleNamespace(monotonic=lambda: sum(spent))),
+        patch("pghc.plumbing.sequencer.time", SimpleNamespace(monotonic=lambda: sum(spent))),
     ):
         assert sequencer.begin_chain(5, 1.0) == 9
     assert sum(spent) <= 1.0
@@ -785,9 +785,11 @@ def test_to_begin_a_chain_is_indefinite_once_it_has_begun_in_the_log(step: str, 
 @pytest.mark.parametrize("timeout", [float("nan"), float("inf"), 1e10])
 @pytest.mark.parametrize("name", NAMES)
 def test_a_time_out_that_cannot_be_kept_is_refused_before_anything_is_sent(name: str, timeout: float) -> None:
-    writer = object.__new__(writer_class(name))  # with nothing that it could ask
-    with pytest.raises(BadInput, match="nothing was sent"):
+    world = World()
+    with opened(name, world) as writer, pytest.raises(BadInput, match="nothing was sent"):
         writer.append(new_request_id(), timeout)
+    assert not world.log
+    assert not world.rows
 
 
 # The register
@@ -828,8 +830,9 @@ def test_an_attempt_to_connect_that_is_given_up_holds_no_place_at_a_server_that_
 
 
 def test_a_server_that_answers_is_behind_and_not_away_though_the_last_look_had_no_time_left() -> None:
-    reader, answers = Reader.__new__(Reader), [Cursor(zk_id=3)]
-    reader.node = "us-east-replica-1"
+    with patch.object(Reader, "_make_pool"):
+        reader = Reader(VIEW, "us-east-replica-1")
+    answers = [Cursor(zk_id=3)]
 
     def look(timeout: float) -> Cursor:
         if answers:
@@ -847,11 +850,8 @@ def test_a_server_that_answers_is_behind_and_not_away_though_the_last_look_had_n
 @pytest.mark.timeout(20)
 def test_a_wait_for_the_entries_before_ends_with_the_time_that_it_was_given() -> None:
     """Neither ZooKeeper nor a writer brings them. The position is taken, so the entry may still come."""
-    writer = object.__new__(InOrder)
-    writer.closed = threading.Event()
-    writer.store = Mock(node="us-east-primary", **{"wait_for.return_value": Cursor(position=1)})
-    writer.log = Mock(**{"read.side_effect": Unavailable("no quorum")})
-    with pytest.raises(Indefinite, match="position 9 is taken"):
+    world = World([("read", Fault(Unavailable("no quorum"), False, 9999))], begun=1)
+    with opened("causal", world) as writer, pytest.raises(Indefinite, match="position 9 is taken"):
         writer._wait_for_predecessors(9, [], time.monotonic() + 0.3)
 
 
@@ -863,6 +863,19 @@ def test_rows_that_the_database_did_not_take_are_no_answer(name: str) -> None:
     with opened(name, world) as writer:
         row = writer.append(request, 60)
     assert world.rows == {request: row}
+
+
+@pytest.mark.parametrize("name", ["causal", "broadcast"])
+def test_entries_of_the_log_are_not_inserted_into_a_chain_of_another_ordering(name: str) -> None:
+    world = World()
+    with opened(name, world) as writer, patch.object(world, "ordering", return_value="locked"):
+        insert = {
+            "causal": lambda: writer._settle(BEGUN + 1, [OTHERS]),
+            "broadcast": lambda: writer._apply_entries(world, world.at, [OTHERS]),
+        }
+        with pytest.raises(WrongKind, match="nothing of the log is inserted"):
+            insert[name]()
+    assert not world.rows
 
 
 def test_what_broadcast_sent_to_a_chain_that_ends_is_indefinite() -> None:

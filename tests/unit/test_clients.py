@@ -22,13 +22,14 @@ from test_told_once import a_writer
 from waiting import until
 
 from pghc.chain import Row, extend
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput, Indefinite, PghcError, Unavailable
 from pghc.faults import trials
 from pghc.faults.injection import Faults
 from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import Event
-from pghc.plumbing.batching import Sharing
-from pghc.topology import Credentials, View, load
+from pghc.plumbing.queue import Queued
+from pghc.topology import Credentials, View
 from pghc.verify import history
 from pghc.verify.checker import check
 from pghc.verify.history import Recorder
@@ -149,7 +150,7 @@ class Slow(Recorder):
 
 
 def pipeline_on(
-    writer: Sharing,
+    writer: Queued,
     path: Path,
     appends: int,
     during: Callable[[], object] = lambda: None,
@@ -169,7 +170,7 @@ def pipeline_on(
     return clients
 
 
-def then(writer: Sharing, do: Callable[[Sequence[str]], object]) -> None:
+def then(writer: Queued, do: Callable[[Sequence[str]], object]) -> None:
     """From now on do this as soon as the writer has been given some requests."""
     submit = writer.submit_many
 
@@ -348,7 +349,7 @@ def test_one_that_does_not_is_waited_for_so_long_and_no_longer(
     assert settled.behind
 
 
-def take(writer: Sharing, count: int) -> list[str]:
+def take(writer: Queued, count: int) -> list[str]:
     taken: list[str] = []
     while len(taken) < count:
         taken += writer.mark_sent(writer.next_batch(0.1))

@@ -18,7 +18,7 @@ import pytest
 from scripted import CLUSTER, ENGINE, LONG, ROOT, WAIT, Machine, refused
 
 from pghc.cluster.kubernetes.programs import SCRIPTS
-from pghc.topology import load
+from pghc.cluster.topologies import load
 
 
 @pytest.fixture

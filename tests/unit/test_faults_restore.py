@@ -8,10 +8,11 @@ from typing import Any
 import pytest
 
 from pghc.cluster import Status
+from pghc.cluster.topologies import load
 from pghc.cluster.wan import LinkState, LinkStatus
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
-from pghc.topology import Topology, View, load
+from pghc.topology import Topology, View
 
 
 class Idle:

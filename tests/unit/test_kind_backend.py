@@ -35,8 +35,9 @@ from pghc.cluster.kubernetes.once import new_passwords
 from pghc.cluster.kubernetes.programs import ENGINE, MEANT, environment
 from pghc.cluster.losses import FORMER, GONE
 from pghc.cluster.probes import probe
+from pghc.cluster.topologies import load
 from pghc.errors import ClusterError
-from pghc.topology import Address, View, load
+from pghc.topology import Address, View
 
 SURROUNDINGS = Path(__file__).parents[2] / "cluster/surroundings.sh"
 NO_ENGINE = "the container engine did not answer in time"

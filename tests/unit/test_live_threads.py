@@ -15,13 +15,13 @@ from unittest.mock import Mock
 import pytest
 from waiting import until
 
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput, ClusterError
 from pghc.live.control import Control
 from pghc.live.events import field
 from pghc.live.evidence import Evidence
 from pghc.live.observer import Observer
 from pghc.live.stream import Stream
-from pghc.topology import load
 
 REGIONS = load().names
 

@@ -15,12 +15,12 @@ from pghc.chain import Row, link
 from pghc.cluster.mesh import subscriber
 from pghc.cluster.settings import slot
 from pghc.errors import BadInput
-from pghc.sequencer import BEGIN, VOID, Entry, canonical
-from pghc.store import Cursor
+from pghc.plumbing.arguments import canonical
+from pghc.plumbing.entries import BEGIN, VOID, Entry
+from pghc.plumbing.fold import Cursor, fold
 from pghc.topology import REGION_NAME
 from pghc.verify.checker import verify_chain
 from pghc.writers import NAMES, broadcast, causal
-from pghc.writers.log import fold
 
 NODES = ("us-east-primary", "eu-west-primary", "ap-south-primary")
 REQUEST = "018f2a6e-5c1b-7d3e-9f00-0123456789ab"

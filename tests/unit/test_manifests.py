@@ -34,8 +34,9 @@ from pghc.cluster.kubernetes.once import (
     new_passwords,
 )
 from pghc.cluster.kubernetes.pods import credentials
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput
-from pghc.topology import Region, Topology, load
+from pghc.topology import Region, Topology
 
 MANIFESTS = Path(__file__).parents[2] / "cluster/manifests"
 IMAGES = Images("pghc/postgres:1", "pghc/zookeeper:1", "pghc/pghc:1")

@@ -13,9 +13,9 @@ from matplotlib.patches import Rectangle
 from matplotlib.text import Annotation, Text
 
 from pghc.chain import Row, extend, link
+from pghc.cluster.topologies import load
 from pghc.lab import colours, plots
 from pghc.lab.plots import Message, Rung
-from pghc.topology import load
 from pghc.verify.clocks import Judged
 from pghc.verify.promises import Operation, decide
 

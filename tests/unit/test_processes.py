@@ -17,8 +17,9 @@ from waiting import until
 
 from pghc.chain import Row
 from pghc.cluster.local.processes import Command, Processes, kill
+from pghc.cluster.topologies import load
 from pghc.errors import ClusterError
-from pghc.topology import Credentials, View, load
+from pghc.topology import Credentials, View
 from pghc.verify.history import Read, Recorder
 from pghc.workload import forks
 from pghc.workload.clients import Job

@@ -7,8 +7,8 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pghc.cluster.topologies import load
 from pghc.faults.schedule import KINDS, LONGEST, PROMOTE, QUIET, REPLACED, USUAL, schedule
-from pghc.topology import load
 
 STEPS = ("numbered", "waited")
 

@@ -11,15 +11,17 @@ from unittest.mock import Mock, patch
 
 import pytest
 from kazoo.exceptions import ConnectionLoss
+from kazoo.protocol.states import KazooState
+from stand_ins import VIEW, a_sequencer
 
-from pghc import topology
 from pghc.errors import ClusterError, PghcError, Unavailable
-from pghc.log import Log
 from pghc.plumbing import housekeeping
-from pghc.sequencer import LOOK, Entry, Segment, Sequencer
-from pghc.store import Cursor, Ends, Store
-from pghc.terms import Term
-from pghc.topology import Credentials, View
+from pghc.plumbing.entries import Entry, Segment
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.replicas import Ends
+from pghc.plumbing.sequencer import LOOK_SECONDS, Sequencer
+from pghc.plumbing.store import Store
+from pghc.plumbing.terms import Term
 from pghc.writers.broadcast import Broadcast
 
 
@@ -37,9 +39,8 @@ class Later:
 
 
 def test_an_old_answer_that_is_worked_on_late_makes_no_segment_unknown() -> None:
-    log = Sequencer.__new__(Sequencer)
-    log.region, log._born, log._known, log._segments = "us-east", 7, {1: Segment(1, 0)}, [Segment(1, 0)]
-    log._seen, log._loaded = 7, threading.Lock()
+    log = a_sequencer(Segment(1, 0))
+    log._born = log._seen = 7
     gate, early, late = threading.Event(), SimpleNamespace(czxid=7, pzxid=8), SimpleNamespace(czxid=7, pzxid=9)
     first = Later((["s0000000001"], early), gate)
     answers = iter([first, Later((["s0000000001", "s0000000002"], late))])
@@ -61,9 +62,8 @@ def test_an_old_answer_that_is_worked_on_late_makes_no_segment_unknown() -> None
 
 def test_where_only_a_stray_node_is_named_the_last_segment_that_was_known_is_asked_for() -> None:
     """The segments were deleted by a stranger: who asks for the end of the last one learns that."""
-    log = Sequencer.__new__(Sequencer)
-    log.region, log._born, log._known, log._segments = "us-east", 7, {1: Segment(1, 0)}, [Segment(1, 0)]
-    log._seen, log._loaded = 7, threading.Lock()
+    log = a_sequencer(Segment(1, 0))
+    log._born = log._seen = 7
     answer = Later((["stray"], SimpleNamespace(czxid=7, pzxid=8)))
     log.client = SimpleNamespace(get_children_async=lambda *_, **__: answer)  # type: ignore[assignment]
     log._load(time.monotonic() + 5)
@@ -83,8 +83,7 @@ def test_a_turn_of_housekeeping_that_fails_in_whatever_way_is_told_and_followed_
         if len(told) > 1:
             twice.set()
 
-    view = View("us-east", topology.load(), {}, Credentials("", "", ""))
-    store = cast(Store, SimpleNamespace(node="us-east-primary", view=view))
+    store = cast(Store, SimpleNamespace(node="us-east-primary", view=VIEW))
     keeper = housekeeping.Housekeeping(store, cast(Sequencer, SimpleNamespace()), tell)  # which has no `term`
     try:
         assert twice.wait(60)
@@ -95,16 +94,16 @@ def test_a_turn_of_housekeeping_that_fails_in_whatever_way_is_told_and_followed_
 
 def test_a_look_for_new_entries_is_not_cut_short_by_the_end_of_the_wait() -> None:
     """From a truncated segment to the next it takes three round trips: from a far server more than half a second."""
-    sequencer, given = Sequencer.__new__(Sequencer), list[float]()
-    sequencer._changed = threading.Event()
+    sequencer = a_sequencer()
+    given: list[float] = []
 
     def look(position: int, timeout: float) -> int:
         given.append(timeout)
         return position + 1
 
     with patch.object(sequencer, "_look_beyond", look):
-        assert sequencer.wait_beyond(5, 0.9 * LOOK) == 6
-    assert given == [LOOK]
+        assert sequencer.wait_beyond(5, 0.9 * LOOK_SECONDS) == 6
+    assert given == [LOOK_SECONDS]
 
 
 # Who sleeps while others truncate what its region has settled
@@ -120,8 +119,7 @@ def a_keeper(log: Sequencer) -> housekeeping.Housekeeping:
 
 
 def test_a_primary_is_not_taken_for_an_old_one_when_the_log_was_truncated_after_it_was_asked() -> None:
-    log, term, ends = Sequencer.__new__(Sequencer), Term(0, "us-east-primary"), [Ends(Cursor(7), 0, None)]
-    log._segments = [Segment(1, 0)]
+    log, term, ends = a_sequencer(Segment(1, 0)), Term(0, "us-east-primary"), [Ends(Cursor(7), 0, None)]
 
     def tip(_timeout: float | None = None) -> int:
         log._segments = [Segment(3, 9)]  # meanwhile the region went on, and all have reported it
@@ -141,8 +139,7 @@ def test_a_primary_is_not_taken_for_an_old_one_when_the_log_was_truncated_after_
 
 def test_where_a_region_stands_still_the_next_place_is_looked_at_soon_also_while_nobody_appends() -> None:
     """A look fills the place of a stranger's node. Who deletes that node first leaves one that nobody can fill."""
-    log, term, looked = Sequencer.__new__(Sequencer), Term(0, "us-east-primary"), list[int]()
-    log._segments = [Segment(1, 0)]
+    log, term, looked = a_sequencer(Segment(1, 0)), Term(0, "us-east-primary"), list[int]()
     keeper = a_keeper(log)
     keeper._term, keeper._cursor, keeper._standstill = term, Cursor(), 0
     keeper._primary = cast(Any, SimpleNamespace(ends=lambda: Ends(Cursor(7), 0, None)))
@@ -171,7 +168,8 @@ def test_housekeeping_rests_while_nothing_changes_and_works_at_the_first_change(
 
 def test_an_applier_that_slept_while_the_log_was_truncated_asks_its_region_where_to_go_on() -> None:
     truncated = Mock(side_effect=ClusterError("log position 8 has been truncated"))
-    applier = Broadcast.__new__(Broadcast)
+    with patch.object(Broadcast, "_connect"), patch.object(Broadcast, "node_id"), patch("threading.Thread"):
+        applier = Broadcast(VIEW)
     applier.log = cast(Sequencer, SimpleNamespace(wait_beyond=truncated, read=truncated))
     applier.store = cast(Store, SimpleNamespace(cursor=lambda: Cursor(9)))
     assert applier._wait_beyond(Cursor(7), 0.5) == 7
@@ -182,8 +180,7 @@ def test_an_applier_that_slept_while_the_log_was_truncated_asks_its_region_where
 
 
 def test_nor_does_housekeeping_take_its_region_for_an_old_one_that_has_gone_on_since_it_was_asked() -> None:
-    log, term, cursors = Sequencer.__new__(Sequencer), Term(0, "us-east-primary"), [Cursor(7)]
-    log._segments = [Segment(1, 0)]
+    log, term, cursors = a_sequencer(Segment(1, 0)), Term(0, "us-east-primary"), [Cursor(7)]
 
     def read(*_: int) -> list[Entry]:
         cursors.append(moved)
@@ -204,9 +201,8 @@ def test_nor_does_housekeeping_take_its_region_for_an_old_one_that_has_gone_on_s
 
 
 def test_a_call_that_waits_for_a_quorum_ends_when_the_sequencer_is_closed() -> None:
-    sequencer = Sequencer.__new__(Sequencer)
-    sequencer.region, sequencer._closed, sequencer.client = "us-east", False, Mock()
-    sequencer._connected, sequencer._room = threading.Event(), threading.Event()
+    sequencer = a_sequencer()
+    sequencer._on_state(KazooState.SUSPENDED)
     with ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(sequencer.await_quorum, "append", 100)
         time.sleep(0.1)
@@ -218,10 +214,8 @@ def test_a_call_that_waits_for_a_quorum_ends_when_the_sequencer_is_closed() -> N
 
 def test_how_a_chain_is_ordered_is_asked_again_when_the_connection_breaks_meanwhile() -> None:
     """An append has its whole time for it, as it has for its number."""
-    sequencer, answer = Sequencer.__new__(Sequencer), Mock()
-    sequencer.region, sequencer._connected, sequencer._closed = "us-east", threading.Event(), False
-    sequencer._connected.set()
-    sequencer.client = SimpleNamespace(get_async=lambda _path: answer)
+    sequencer = a_sequencer()
+    answer = sequencer.client.get_async.return_value
     answer.get.side_effect = [ConnectionLoss(), (b"log", None)]
     assert sequencer.ordering(7, "naive", 5) == "log"
     answer.get.side_effect = ConnectionLoss()
@@ -230,10 +224,10 @@ def test_how_a_chain_is_ordered_is_asked_again_when_the_connection_breaks_meanwh
 
 
 def test_the_tip_is_read_after_the_server_has_caught_up_with_the_leader() -> None:
-    stat, client = SimpleNamespace(cversion=1, numChildren=1), Mock()
+    stat = SimpleNamespace(cversion=1, numChildren=1)
+    log = a_sequencer(Segment(1, 0))
+    client = log.client
     client.sync_async.return_value.get = lambda timeout: vars(stat).update(cversion=2, numChildren=2)
     client.exists_async.return_value.get = lambda timeout: stat
-    log = Log(client, "us-east", 5.0, 100)
-    log._segments = [Segment(1, 0)]
     with patch.object(log, "_load"):
         assert log.tip() == 2

@@ -16,7 +16,8 @@ from pghc.cluster.settings import (
     service_file,
     zookeeper_ids,
 )
-from pghc.topology import MAX_REGIONS, MIN_REGIONS, REGION_NAME, Address, Topology, load, parse
+from pghc.cluster.topologies import load, parse
+from pghc.topology import MAX_REGIONS, MIN_REGIONS, REGION_NAME, Address, Topology
 
 
 @st.composite

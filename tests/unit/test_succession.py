@@ -9,10 +9,11 @@ from unittest.mock import Mock
 import pytest
 from kazoo.exceptions import ConnectionLoss
 
-from pghc import terms, topology
+from pghc.cluster import topologies
 from pghc.cluster.failover import promotion
 from pghc.errors import Conflict, Unavailable
-from pghc.terms import Term
+from pghc.plumbing import terms
+from pghc.plumbing.terms import Term
 
 
 def test_a_restarted_replica_is_judged_after_it_has_replayed_its_own_files(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -56,7 +57,7 @@ def test_a_primary_that_was_stopped_for_its_successor_goes_on_when_nobody_knows_
             return term
         raise ConnectionLoss  # the servers of ZooKeeper stay away
 
-    servers = Mock(topology=topology.load())
+    servers = Mock(topology=topologies.load())
     servers.view.return_value.primary.return_value = "us-east-primary"
     monkeypatch.setattr(promotion, "zookeeper", lambda _: nullcontext())
     monkeypatch.setattr(promotion, "_farthest", lambda *_: ("us-east-replica-1", 7))

@@ -19,9 +19,10 @@ from pghc.cluster import default_directory, surroundings
 from pghc.cluster.backends import open_backend
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.settings import service_file
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput, ClusterError
-from pghc.store import complete
-from pghc.topology import Address, Credentials, View, load
+from pghc.plumbing.connections import libpq_options
+from pghc.topology import Address, Credentials, View
 
 #: All that libpq reads: those of its options, and what its manual lists besides.
 LIBPQ = sorted(
@@ -56,7 +57,7 @@ def arguments() -> dict[str, object]:
     view = View(
         "us-east", topology, {"us-east-primary": Address("127.0.0.1", 1)}, Credentials(password="p", admin_password="q")
     )
-    return complete(view.conninfo("us-east-primary"))
+    return libpq_options(view.conninfo("us-east-primary"))
 
 
 @given(st.dictionaries(st.sampled_from(LIBPQ), values))

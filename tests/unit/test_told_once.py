@@ -11,21 +11,20 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pghc import topology
 from pghc.chain import Row
+from pghc.cluster import topologies
 from pghc.errors import Indefinite, PghcError, Unavailable
-from pghc.plumbing import batching as sharing
-from pghc.plumbing.batching import Call, Sharing
-from pghc.store import Store
+from pghc.plumbing import queue
+from pghc.plumbing.queue import Call, Queued
+from pghc.plumbing.store import Store
 from pghc.topology import Credentials, View
 
-VIEW = View("us-east", topology.load(), {}, Credentials("", "", ""))
+VIEW = View("us-east", topologies.load(), {}, Credentials("", "", ""))
 
 
-def a_writer() -> Sharing:
-    writer = Sharing(VIEW)
+def a_writer() -> Queued:
+    writer = Queued(VIEW)
     writer.store = cast(Store, SimpleNamespace(node="us-east-primary"))
-    writer._resources = cast(Any, SimpleNamespace(close=lambda: None))
     return writer
 
 
@@ -119,7 +118,7 @@ def test_to_append_nothing_is_done_at_once() -> None:
 def test_more_than_fit_are_refused_for_what_they_are() -> None:
     writer = a_writer()
     with pytest.raises(PghcError) as caught:
-        writer.submit_many(ids(sharing.IN_FLIGHT + 1), 0.1)
+        writer.submit_many(ids(queue.MAX_IN_FLIGHT + 1), 0.1)
     assert "none ended" not in str(caught.value)
 
 

@@ -10,8 +10,9 @@ from unittest.mock import Mock
 import pytest
 
 from pghc.chain import Row, extend
+from pghc.cluster.topologies import load
 from pghc.errors import Unavailable
-from pghc.topology import Address, Credentials, View, load
+from pghc.topology import Address, Credentials, View
 from pghc.verify.checker import check
 from pghc.verify.history import ROWS_A_LINE, Recorder, read
 from pghc.workload import ends

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from pghc import terms
 from pghc.cluster import databases
 from pghc.cluster.failover.joining import Side, make_physical_slots, prepare, settle
 from pghc.cluster.failover.promotion import TooFarBehind, promote, truncated_to
 from pghc.cluster.failover.servers import Say, Servers, connected, value, zookeeper
 from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription
 from pghc.errors import BadInput, ClusterError, PghcError
-from pghc.sequencer import APPLIED
-from pghc.store import Reader
+from pghc.plumbing import terms
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.truncation import APPLIED
 from pghc.topology import View
 
 

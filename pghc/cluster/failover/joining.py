@@ -12,7 +12,6 @@ from typing import Any
 import psycopg
 from psycopg import sql
 
-from pghc import terms
 from pghc.cluster import databases, settings
 from pghc.cluster.failover.servers import (
     ANSWER,
@@ -27,13 +26,14 @@ from pghc.cluster.failover.servers import (
 )
 from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription, reset, subscription
 from pghc.errors import ClusterError, PghcError
-from pghc.mutex import Mutex
-from pghc.sequencer import Sequencer
-from pghc.store import Store
-from pghc.terms import Term
+from pghc.plumbing import terms
+from pghc.plumbing.fold import fold
+from pghc.plumbing.mutex import Mutex
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
+from pghc.plumbing.terms import Term
+from pghc.plumbing.zookeeper import Client
 from pghc.topology import View
-from pghc.writers.log import fold
-from pghc.zookeeper import Client
 
 #: Entries of the log that are inserted in one transaction.
 AHEAD = 200

@@ -6,14 +6,14 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from pghc import terms
 from pghc.cluster.failover.joining import settle_with
 from pghc.cluster.failover.servers import ANSWER, PATIENCE, Say, Servers, connected, zookeeper
 from pghc.errors import BadInput, ClusterError, Conflict, Indefinite, PghcError, Unavailable
-from pghc.sequencer import APPLIED, reported
-from pghc.terms import Term
+from pghc.plumbing import terms
+from pghc.plumbing.terms import Term
+from pghc.plumbing.truncation import APPLIED, reported
+from pghc.plumbing.zookeeper import LOST, Client, create_if_missing
 from pghc.topology import View
-from pghc.zookeeper import LOST, Client, create_if_missing
 
 #: How often a new term is tried when the region reports its position at the same moment.
 ATTEMPTS = 3

@@ -10,10 +10,10 @@ import psycopg
 from kazoo.exceptions import KazooException
 
 from pghc.errors import ClusterError, Unavailable
-from pghc.store import BoundedConnection
-from pghc.store import complete as arguments_of
+from pghc.plumbing.connections import BoundedConnection
+from pghc.plumbing.connections import libpq_options as arguments_of
+from pghc.plumbing.zookeeper import LOST, Client, connect
 from pghc.topology import Topology, View
-from pghc.zookeeper import LOST, Client, connect
 
 Say = Callable[[str], None]
 Connection = psycopg.Connection[Any]

@@ -28,7 +28,7 @@ from pghc.cluster.settings import SERVICES, ZooKeeperAddresses, first_service
 from pghc.cluster.surroundings import environment, python_environment, remedy
 from pghc.cluster.wan import Wan
 from pghc.errors import ClusterError
-from pghc.store import complete
+from pghc.plumbing.connections import libpq_options
 from pghc.topology import Address, Node, Topology, View
 
 __all__ = ["API_MODULE", "PATIENCE_SECONDS", "LocalDeployment", "nodes_to_run", "tail"]
@@ -297,7 +297,7 @@ class LocalDeployment:
         """A superuser's direct connection to a node."""
         here = {node.name: self.address(node.name, "postgres")}
         admin = View(node.region, self.topology, here, self._cluster.credentials).conninfo(node.name, admin=True)
-        arguments = complete(admin | {"dbname": database})
+        arguments = libpq_options(admin | {"dbname": database})
         connection = await psycopg.AsyncConnection.connect(**arguments, autocommit=True)
         async with connection:
             yield connection

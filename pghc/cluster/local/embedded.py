@@ -19,8 +19,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pghc import errors
-from pghc import topology as topologies
-from pghc.cluster import NodeStatus, Progress, Status, changes, losses, surroundings
+from pghc.cluster import NodeStatus, Progress, Status, changes, losses, surroundings, topologies
 from pghc.cluster.failover import copies, promotion, restoring
 from pghc.cluster.local import migration, processes
 from pghc.cluster.local.deployment import nodes_to_run

@@ -24,8 +24,10 @@ from pghc.cluster import Progress, topologies
 from pghc.cluster.local.directory import ClusterDirectory, lock_within
 from pghc.cluster.local.tools import Tools
 from pghc.errors import ClusterError
-from pghc.sequencer import Sequencer
-from pghc.store import Cursor, Primary, Store
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.reader import Primary
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import Topology, View
 
 #: Rows of one transaction; seconds for a primary to write its chain, and for the new servers to get all of it.

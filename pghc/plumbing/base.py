@@ -1,17 +1,26 @@
-"""What a writer is, and what writers share."""
+"""What a writer is (`Writer`), and the connections and checks that all writers share (`Base`)."""
 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from importlib import import_module
 from typing import Protocol, Self
 
 from pghc.chain import Row
-from pghc.database import Region
-from pghc.errors import Indefinite
+from pghc.errors import Indefinite, WrongKind
+from pghc.plumbing.guards import CheckedSequencer, CheckedStore, LoneStore
+from pghc.plumbing.housekeeping import Housekeeping
+from pghc.plumbing.orderings import connect_and_decide
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import View
+
+__all__ = ["Base", "Step", "Writer", "may_have_happened", "no_step"]
+
+#: The time-out of `Base.check_chain`.
+CHECK_SECONDS = 1.0
 
 #: Called with the name of each step that a writer has just done, so tests can stop it there.
 Step = Callable[[str], None]
@@ -67,16 +76,39 @@ class Base:
     uses_log = False  # has ``sequencer`` to take positions in the log, and ``log`` to read it
 
     view: View
-    store: Region
+    store: Store
+    sequencer: Sequencer  # takes positions
+    log: Sequencer  # reads entries
     _resources: ExitStack
     _joined: int | None = None
 
     def __init__(self, view: View | None = None, step: Step = no_step) -> None:
-        """Connect to the servers of a region, see `pghc.plumbing`. Without ``view`` there are no connections."""
-        self.step, self.closed = step, threading.Event()
+        """Connect to the servers of ``view``'s region. Without ``view``, the subclass opens its own connections."""
+        self.step = step
+        self.closed = threading.Event()
         if view:
             self.view = view
-            self._resources = import_module("pghc.plumbing.connecting").connect(self, view)
+            with ExitStack() as stack:
+                self._open(stack)
+                self._resources = stack.pop_all()
+
+    def _open(self, stack: ExitStack) -> None:
+        queued = hasattr(self, "write")  # then the queue joins the chain before a write, and does the housekeeping
+        if self.alone:
+            self.store = stack.enter_context(LoneStore(self.view))
+        elif queued:
+            self.store = stack.enter_context(CheckedStore(self.view, self.check_chain))
+        else:
+            self.store = stack.enter_context(Store(self.view))
+        if not self.uses_log:
+            return
+        # Two sessions: ZooKeeper answers each in order, and reads would wait for entries that are being created
+        sequencer = Sequencer(self.view) if queued else CheckedSequencer(self.view, self._join_current)
+        self.sequencer = stack.enter_context(sequencer)
+        self.log = stack.enter_context(Sequencer(self.view))
+        self.store.follow(self.log.client)
+        if not queued:
+            stack.callback(Housekeeping(self.store, sequencer, lambda _trouble: None).close)
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
@@ -94,9 +126,37 @@ class Base:
         The first writer of a chain decides, by consensus. Raises `Unavailable` without a quorum. ``known``: what the
         error says about effects so far.
         """
-        if chain != self._joined and not self.alone:
-            import_module("pghc.plumbing.orderings").join(self, view, chain, timeout, known)
-            self._joined = chain
+        if chain == self._joined or self.alone:
+            return
+        deadline = time.monotonic() + timeout
+        cursor = self.store.cursor(timeout)
+        # Entries, and no decision: a writer that needs no agreement has begun it
+        proposed = "naive" if cursor.chain == chain and cursor.zk_id > 0 else self.ordering
+        decided = self._decide(view, chain, proposed, deadline - time.monotonic())
+        if decided != self.ordering:
+            writers = "causal or broadcast" if decided == "log" else decided
+            raise WrongKind(
+                f"{view.region}: this chain is ordered by {decided!r}, "
+                f"this writer orders by {self.ordering!r}, {known}",
+                f"Begin a new chain, as `pghc run` does, or use a writer of this ordering: {writers}",
+                node=view.primary(),
+            )
+        self.store.mark(chain, decided, deadline - time.monotonic())  # for regions without a quorum
+        self._joined = chain
+
+    def _decide(self, view: View, chain: int, proposed: str, timeout: float) -> str:
+        if self.uses_log and hasattr(self, "sequencer"):
+            return self.sequencer.ordering(chain, proposed, timeout)
+        return connect_and_decide(view, chain, proposed, timeout)
+
+    def _join_current(self, timeout: float) -> None:
+        deadline = time.monotonic() + timeout
+        chain = self.store.cursor(timeout).chain
+        self.join(self.view, chain, deadline - time.monotonic())
+
+    def check_chain(self, chain: int) -> None:
+        """Raise `WrongKind` if the log's entries do not belong to this chain, unknown to their writers."""
+        self.join(self.view, chain, CHECK_SECONDS, "nothing of the log is inserted")
 
     def close(self) -> None:
         self._resources.close()
@@ -121,6 +181,3 @@ def may_have_happened(node: str, what: str) -> Iterator[None]:
             getattr(error, "remedy", "") or "Retry with the same request id, if this writer is safe to retry",
             node=node,
         ) from error
-
-
-sent = may_have_happened  # its released name

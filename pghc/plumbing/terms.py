@@ -22,8 +22,11 @@ from kazoo.interfaces import IAsyncResult
 from kazoo.protocol.states import KazooState
 
 from pghc.errors import Conflict
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.zookeeper import Client
 from pghc.topology import View
-from pghc.zookeeper import Client
+
+__all__ = ["Follower", "Term", "current", "path", "succeed"]
 
 
 class Term(NamedTuple):
@@ -37,13 +40,13 @@ def path(region: str) -> str:
 
 def current(client: Client, view: View, region: str, timeout: float = 5.0) -> Term:
     """The region's current term. The first one has the primary that ``view`` knows. Raises kazoo's errors."""
-    end = time.monotonic() + timeout
+    deadline = time.monotonic() + timeout
     with suppress(zk.NodeExistsError):
         with suppress(zk.NoNodeError):
             return _term(client.get_async(path(region)).get(timeout=timeout))
         data = _encode(view.primary(region))
-        client.create_async(path(region), data, makepath=True).get(timeout=max(end - time.monotonic(), 0.001))
-    return _term(client.get_async(path(region)).get(timeout=max(end - time.monotonic(), 0.001)))
+        client.create_async(path(region), data, makepath=True).get(timeout=remaining(deadline))
+    return _term(client.get_async(path(region)).get(timeout=remaining(deadline)))
 
 
 def succeed(
@@ -79,7 +82,9 @@ class Follower:
     """Calls ``changed`` with each new term of a region, on kazoo's threads; woken by a watch."""
 
     def __init__(self, client: Client, region: str, changed: Callable[[Term], None]) -> None:
-        self._client, self._path, self._changed = client, path(region), changed
+        self._client = client
+        self._path = path(region)
+        self._changed = changed
         client.add_listener(self._on_state)
         self._look()
 

@@ -11,23 +11,24 @@ from uuid import uuid4
 import pytest
 from test_told_once import a_writer
 
-from pghc import topology
 from pghc.chain import Row
+from pghc.cluster import topologies
 from pghc.errors import Indefinite, PghcError, Unavailable, WrongKind
-from pghc.plumbing import batching as sharing
-from pghc.plumbing import orderings
-from pghc.plumbing.batching import Batches, Call, Sharing
-from pghc.sequencer import Sequencer
-from pghc.store import Cursor, Store
+from pghc.plumbing import queue
+from pghc.plumbing.batching import GroupCommit
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.queue import Call, Queued
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import Credentials, View
 
-TOPOLOGY = topology.load()
+TOPOLOGY = topologies.load()
 VIEW = View("us-east", TOPOLOGY, {}, Credentials("", "", ""))
 #: Seconds that somebody waits who is not woken, and in which who is woken has gone on, also on a busy machine.
 LONG, SOON = 100, 30
 
 
-def submit(writer: Sharing, count: int) -> tuple[list[str], Future[Any]]:
+def submit(writer: Queued, count: int) -> tuple[list[str], Future[Any]]:
     requests = [str(uuid4()) for _ in range(count)]
     return requests, writer.submit_many(requests, LONG)
 
@@ -35,7 +36,7 @@ def submit(writer: Sharing, count: int) -> tuple[list[str], Future[Any]]:
 # An append that is asked for again
 
 
-def writer_with_one_sent() -> tuple[Sharing, str]:
+def writer_with_one_sent() -> tuple[Queued, str]:
     """And the request that it has sent and whose caller waits no longer."""
     writer, request = a_writer(), str(uuid4())
     first = writer._call([request], True, 1)
@@ -102,23 +103,20 @@ def test_who_asks_again_in_time_is_not_refused_by_the_end_of_an_older_attempt() 
 def test_a_request_whose_first_attempt_has_ended_gets_the_error_of_the_next_one() -> None:
     """Its first caller waits for a moment, the second for longer."""
 
-    def write(requests: list[str], deadline: float) -> dict[str, Row]:
-        calls.append(writer._call(requests, True, LONG))
-        time.sleep(max(deadline - time.monotonic(), 0))
-        raise Indefinite("no answer")
+    class Alone(GroupCommit):
+        node_id = "us-east-primary"
 
-    class Alone(Batches):
-        def __init__(self) -> None:
-            Sharing.__init__(self, VIEW)
-            self.store = cast(Store, SimpleNamespace(node="us-east-primary"))
-            self.writer = SimpleNamespace(write=write)
+        def write(self, requests: list[str], deadline: float) -> dict[str, Row]:
+            calls.append(self._call(requests, True, LONG))
+            time.sleep(max(deadline - time.monotonic(), 0))
+            raise Indefinite("no answer")
 
         def admit(self, timeout: float) -> None:
             if calls:
                 raise Unavailable("no quorum, nothing was written")
 
     calls: list[Call] = []
-    writer = Alone()
+    writer = Alone(VIEW)
     first = writer._call([str(uuid4())], True, 0.1)
     writer._write(writer.next_batch(0))
     [again] = calls
@@ -156,7 +154,7 @@ def test_what_two_attempts_have_sent_may_be_there_when_one_of_them_has_failed() 
 def test_of_so_many_that_were_given_up_it_is_remembered_that_they_may_be_there_and_no_more(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(sharing, "DOUBTS", 2)
+    monkeypatch.setattr(queue, "DOUBTFUL_APPENDS", 2)
     writer = a_writer()
     calls = [writer._call([str(uuid4())], True, 1) for _ in range(3)]
     writer.mark_sent(writer.next_batch(0))
@@ -168,14 +166,15 @@ def test_of_so_many_that_were_given_up_it_is_remembered_that_they_may_be_there_a
 # What is refused
 
 
-def test_nobody_is_refused_for_the_kind_of_a_chain_that_has_ended_since(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nobody_is_refused_for_the_kind_of_a_chain_that_has_ended_since() -> None:
     """What was heard of the region may be a moment old."""
     kinds, now = {7: "naive", 9: "log", 12: "naive"}, [Cursor(chain=9)]
     writer = a_writer()
     store = SimpleNamespace(heard=lambda _: Cursor(chain=7), cursor=lambda _: now[-1], mark=lambda *_: None, node="x")
     writer.store = cast(Store, store)
-    writer.sequencer = cast(Sequencer, SimpleNamespace(await_room=lambda *_: None))
-    monkeypatch.setattr(orderings, "_decide", lambda _writer, _view, chain, *_: kinds[chain])
+    writer.sequencer = cast(
+        Sequencer, SimpleNamespace(await_room=lambda *_: None, ordering=lambda chain, *_: kinds[chain])
+    )
     writer.admit(1.0)
     now.append(Cursor(chain=12))
     with pytest.raises(WrongKind):
@@ -186,8 +185,8 @@ def test_nobody_is_refused_for_the_kind_of_a_chain_that_has_ended_since(monkeypa
 
 
 def test_an_answer_makes_room_for_who_waits_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sharing, "IN_FLIGHT", 1)
-    writer = Sharing(VIEW)
+    monkeypatch.setattr(queue, "MAX_IN_FLIGHT", 1)
+    writer = Queued(VIEW)
     requests, _ = submit(writer, 1)
     with ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(submit, writer, 1)
@@ -197,7 +196,7 @@ def test_an_answer_makes_room_for_who_waits_for_it(monkeypatch: pytest.MonkeyPat
 
 
 def test_an_answer_may_be_what_makes_those_that_wait_enough_for_a_batch() -> None:
-    writer = Sharing(VIEW)
+    writer = Queued(VIEW)
     sent, _ = submit(writer, 20)
     writer.next_batch(0)
     requests, _ = submit(writer, 2)

@@ -1,15 +1,16 @@
-"""Tells the author of a ``module:Class`` writer what the class lacks. `pghc.writer.Writer` is the contract."""
+"""Tells the author of a ``module:Class`` writer what the class lacks. `Writer` is the contract."""
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Collection
+from collections.abc import Callable, Collection
+from functools import wraps
 from typing import Any
 
 from pghc.errors import BadInput
-from pghc.writer import Base
+from pghc.plumbing.base import Base
 
-__all__ = ["require"]
+__all__ = ["adapt_overrides", "require"]
 
 #: Each part of the contract, as the error names it.
 PARTS = {
@@ -32,6 +33,23 @@ def require(name: str, kind: Any, needed: Collection[str]) -> None:
             f"the writer {name!r} lacks {', '.join(PARTS[part] for part in lacking)}; nothing was written",
             "Derive it from pghc.Base, which has everything but append. docs/writers.md has an example.",
         )
+
+
+def adapt_overrides(subclass: type, *methods: Callable[..., Any]) -> None:
+    """Let ``subclass`` override ``methods`` without their last parameter, which the first release did not have."""
+    for method in methods:
+        parameters = list(inspect.signature(method).parameters)
+        override = getattr(subclass, method.__name__)
+        if not _accepts(override, *parameters):
+            setattr(subclass, method.__name__, _with_first(len(parameters) - 1, override))
+
+
+def _with_first(count: int, override: Callable[..., Any]) -> Callable[..., Any]:
+    @wraps(override)
+    def call(*arguments: Any, **options: Any) -> Any:
+        return override(*arguments[:count], **options)
+
+    return call
 
 
 def _has(kind: Any, part: str) -> bool:

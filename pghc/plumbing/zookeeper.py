@@ -10,7 +10,7 @@ kazoo has no public way to see unanswered requests or to end a connection, so `C
   later read (`FinalRequestProcessor`, `NIOServerCnxn.handleWrite`). Here it counts as a broken connection.
 * If anything else ends the loop, another one begins, in a new session.
 * While kazoo reconnects, it queues requests, and writes a byte to a socket for each. When that socket is full, the
-  caller blocks beyond every time-out. Here a request is refused once `QUEUED` others wait for a connection.
+  caller blocks beyond every time-out. Here a request is refused once `MAX_QUEUED_REQUESTS` others wait.
 """
 
 from __future__ import annotations
@@ -21,25 +21,54 @@ import threading
 import time
 from contextlib import suppress
 from typing import Any
+from weakref import WeakSet
 
 from kazoo import exceptions as zk
 from kazoo.client import KazooClient
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.connection import ConnectionDropped, ConnectionHandler
 from kazoo.protocol.states import KeeperState
-from kazoo.retry import KazooRetry
+from kazoo.retry import KazooRetry, RetryFailedError
 from kazoo.security import make_digest_acl
 
 from pghc.errors import BadInput, Unavailable
-from pghc.log import LOST as LOST
+from pghc.plumbing.arguments import remaining
 from pghc.topology import Topology, View
 
-#: Seconds per tick of the servers, which grant sessions of 2 to 20 ticks.
-TICK = 0.5
-SHORTEST, LONGEST = 2 * TICK, 20 * TICK
+__all__ = [
+    "LOST",
+    "MAX_SESSION_SECONDS",
+    "MIN_SESSION_SECONDS",
+    "SESSION_SECONDS",
+    "TICK_SECONDS",
+    "Client",
+    "connect",
+    "create_if_missing",
+    "open_clients",
+    "session_for",
+]
+
+#: The servers grant sessions of 2 to 20 ticks.
+TICK_SECONDS = 0.5
+MIN_SESSION_SECONDS = 2 * TICK_SECONDS
+MAX_SESSION_SECONDS = 20 * TICK_SECONDS
 SESSION_SECONDS = 4.0
 #: Requests that may wait for a connection. On Linux, kazoo's socket is full after 278.
-QUEUED = 200
+MAX_QUEUED_REQUESTS = 200
+
+#: A broken connection to ZooKeeper: what was asked may have happened.
+LOST = (
+    zk.ConnectionLoss,
+    zk.ConnectionClosedError,
+    zk.OperationTimeoutError,
+    zk.SessionExpiredError,
+    zk.SessionMovedError,
+    KazooTimeoutError,
+    RetryFailedError,  # a command of kazoo's lock, which is tried once
+)
+
+_started: WeakSet[Client] = WeakSet()
+_started_lock = threading.Lock()
 
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection; our errors say more
 
@@ -69,6 +98,8 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
 
     def start(self, timeout: float = 15) -> None:
         super().start(timeout)
+        with _started_lock:
+            _started.add(self)
         threading.Thread(target=self._watch_over, name="zookeeper watchdog", daemon=True).start()
 
     def end(self) -> None:
@@ -93,21 +124,30 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
         return host, port
 
     def _call(self, request: Any, async_object: Any) -> bool | None:
-        if self.client_state == KeeperState.CONNECTING and len(self._queue) >= QUEUED:
+        if self.client_state == KeeperState.CONNECTING and len(self._queue) >= MAX_QUEUED_REQUESTS:
             async_object.set_exception(zk.ConnectionLoss())
             return False
         sent: bool | None = super()._call(request, async_object)
         return sent
 
     def _watch_over(self) -> None:
-        oldest, since, session = None, time.monotonic(), self._session_timeout / 1000
+        oldest = None
+        since = time.monotonic()
+        session = self._session_timeout / 1000
         while not self._stopped.wait(session / 4):
             pending = next(iter(self._pending.copy()), None)
             if pending is None or pending is not oldest:
-                oldest, since = pending, time.monotonic()
+                oldest = pending
+                since = time.monotonic()
             elif time.monotonic() - since > session:
                 self.hang_up()
                 oldest = None
+
+
+def open_clients() -> list[Client]:
+    """The clients of this process that have been started and not stopped."""
+    with _started_lock:
+        return [client for client in _started if not client._stopped.is_set()]
 
 
 def session_for(topology: Topology) -> float:
@@ -117,10 +157,11 @@ def session_for(topology: Topology) -> float:
     one-way delays when the client's own server is down: there and back, and four within the quorum. Raises `BadInput`
     for regions so far apart that ZooKeeper's servers would not grant such a session.
     """
-    servers, longest = len(topology.regions), max(topology.delays_ms.values(), default=0.0) / 1000
+    servers = len(topology.regions)
+    longest = max(topology.delays_ms.values(), default=0.0) / 1000
     needed = servers * (6 * longest + 0.2)
-    if needed > LONGEST:
-        most = (LONGEST / servers - 0.2) / 6 * 1000
+    if needed > MAX_SESSION_SECONDS:
+        most = (MAX_SESSION_SECONDS / servers - 0.2) / 6 * 1000
         raise BadInput(
             f"regions are {1000 * longest:g} ms apart, too far for a session with ZooKeeper",
             f"With {servers} regions, use one-way delays of at most {most:.0f} ms.",
@@ -136,8 +177,9 @@ def connect(view: View, *, timeout: float = 10.0, session: float | None = None) 
     `Unavailable` when no server with a quorum answers within ``timeout`` seconds.
     """
     session = session_for(view.topology) if session is None else session
-    if not SHORTEST <= session <= LONGEST:
-        raise BadInput(f"a session of {session:g} s", f"Use {SHORTEST:g} to {LONGEST:g} seconds.")
+    if not MIN_SESSION_SECONDS <= session <= MAX_SESSION_SECONDS:
+        remedy = f"Use {MIN_SESSION_SECONDS:g} to {MAX_SESSION_SECONDS:g} seconds."
+        raise BadInput(f"a session of {session:g} s", remedy)
     who = view.credentials
     client = Client(
         hosts=view.zookeeper_hosts,
@@ -168,5 +210,4 @@ def create_if_missing(client: Client, path: str, data: bytes, timeout: float, *,
     deadline = time.monotonic() + timeout
     if not client.exists_async(path).get(timeout=timeout):
         with suppress(zk.NodeExistsError):
-            left = max(deadline - time.monotonic(), 0.001)
-            client.create_async(path, data, makepath=makepath).get(timeout=left)
+            client.create_async(path, data, makepath=makepath).get(timeout=remaining(deadline))

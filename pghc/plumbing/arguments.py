@@ -8,8 +8,9 @@ from uuid import UUID
 
 from pghc.errors import BadInput
 
-#: Seconds that an append may be given.
-LONGEST = 86_400
+__all__ = ["MAX_TIMEOUT_SECONDS", "REQUEST_ID", "canonical", "deadline_after", "remaining"]
+
+MAX_TIMEOUT_SECONDS = 86_400
 REQUEST_ID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 
 
@@ -25,8 +26,9 @@ def canonical(request_id: str) -> str:
 
 def deadline_after(timeout: float) -> float:
     """The time of the monotonic clock in ``timeout`` seconds. Raises `BadInput` for more than a day, or no number."""
-    if not timeout <= LONGEST:
-        raise BadInput(f"a time-out of {timeout} seconds, nothing was sent", f"Use at most {LONGEST:,} seconds.")
+    if not timeout <= MAX_TIMEOUT_SECONDS:
+        remedy = f"Use at most {MAX_TIMEOUT_SECONDS:,} seconds."
+        raise BadInput(f"a time-out of {timeout} seconds, nothing was sent", remedy)
     return time.monotonic() + timeout
 
 

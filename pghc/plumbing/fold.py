@@ -1,4 +1,4 @@
-"""From log entries to rows: the rule for every writer that orders its chain by the log. Pure."""
+"""The state machine of each region: its state is a `Cursor`, and `fold` applies entries of the log to it. Pure."""
 
 from __future__ import annotations
 
@@ -6,9 +6,27 @@ from collections.abc import Collection, Iterable
 from itertools import takewhile
 from typing import NamedTuple
 
-from pghc.chain import Row, link
-from pghc.database import Cursor
-from pghc.log import Entry
+from pghc.chain import ROOT, Row, link
+from pghc.plumbing.entries import Entry
+
+__all__ = ["Cursor", "Fold", "fold"]
+
+
+class Cursor(NamedTuple):
+    """How far a region has settled the log, and the number and hash of the last row without a gap before it.
+
+    A log position is *settled* if its rows are here or it is void. ``chain``: the position at which this chain began.
+    """
+
+    position: int = 0
+    zk_id: int = 0
+    hash: str = ROOT
+    chain: int = 0
+
+    @property
+    def place(self) -> tuple[int, int]:
+        """For comparisons. It never falls: a new chain begins above all positions of the one before."""
+        return self.chain, self.position
 
 
 class Fold(NamedTuple):
@@ -24,7 +42,8 @@ def fold(cursor: Cursor, entries: Iterable[Entry], known: Collection[str] = ()) 
     """
     seen = set(known)
     position, zk_id, digest, chain = cursor
-    rows, requests = [], []
+    rows = []
+    requests = []
     for node_id, batch, _, _ in takewhile(lambda entry: not entry.begins, entries):
         position += 1
         for request in batch:

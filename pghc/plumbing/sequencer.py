@@ -1,11 +1,12 @@
 """The total order: a log of sequential nodes in ZooKeeper. Take a position, read entries, wait for new ones.
 
-Creating a node is agreed on by a quorum, and its place among its siblings is its *log position*. Positions start at 1,
-have no gaps, and continue across sessions, servers and segments::
+::
 
-    /pghc/log                                         {"first": 1}       the number of the oldest segment
-    /pghc/log/s0000000001                             {"base": 0}        a segment: positions base + 1, base + 2, ...
-    /pghc/log/s0000000001/n-0000000000                position 1: {"node_id": ..., "requests": ...}
+    with Sequencer(view) as log:
+        position = log.take(Entry("us-east-primary", (request_id,)))
+        entries = log.read(1, position)
+
+`pghc.plumbing.entries` has the format.
 
 If the connection breaks while a node is created, the node may exist or not. `take` then creates another one with the
 same request ids, and a request's second position is void. The recipe is from Hunt et al., "ZooKeeper: wait-free
@@ -21,126 +22,98 @@ recreate a deleted segment.
 from __future__ import annotations
 
 import json
-import re
-import struct
+import math
 import threading
 import time
-from base64 import b64decode, b64encode
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import NamedTuple, Self
+from typing import Self
 
 from kazoo import exceptions as zk
-from kazoo.client import KazooClient
-from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.interfaces import IAsyncResult
 from kazoo.protocol.states import KazooState, ZnodeStat
-from kazoo.retry import RetryFailedError
 
-from pghc.arguments import REQUEST_ID, remaining
-from pghc.chain import NODE_ID
-from pghc.errors import ClusterError, Indefinite, PghcError, Unavailable
+from pghc.errors import ClusterError, Conflict, Indefinite, PghcError, Unavailable
+from pghc.plumbing import orderings, terms, truncation
+from pghc.plumbing.arguments import remaining
+from pghc.plumbing.entries import BEGIN, LOG, SEGMENT_NAME, Entry, Segment, node_data, position_of
+from pghc.plumbing.terms import Term
+from pghc.plumbing.truncation import APPLIED, reported
+from pghc.plumbing.zookeeper import LOST, Client, connect, create_if_missing
+from pghc.topology import View
 
-LOG = "/pghc/log"
-SEGMENT_SIZE = 20_000  # entries, after which the next segment begins; `broadcast` has larger entries and its own limit
+__all__ = ["SEGMENT_SIZE", "Sequencer"]
 
-#: Seconds to look for new entries: a few round trips, even to a distant server.
-LOOK = 2.0
-
-#: A broken connection to ZooKeeper: what was asked may have happened.
-LOST = (
-    zk.ConnectionLoss,
-    zk.ConnectionClosedError,
-    zk.OperationTimeoutError,
-    zk.SessionExpiredError,
-    zk.SessionMovedError,
-    KazooTimeoutError,
-    RetryFailedError,  # a command of kazoo's lock, which is tried once
-)
-
-_GROUPS = struct.Struct("8s4s4s4s12s")  # of a UUID's text, between the hyphens
-_SEGMENT = re.compile(r"s[0-9]{10}")
+#: Entries after which the next segment begins. `broadcast` has larger entries and its own limit.
+SEGMENT_SIZE = 20_000
+READS_IN_FLIGHT = 64
+#: The least time for one look for new entries: a few round trips, even to a distant server.
+LOOK_SECONDS = 2.0
 
 
-class Entry(NamedTuple):
-    """An entry of the log: the database node that accepts the rows, and the request ids of the appends.
+class Sequencer:
+    """The log, read and written from one region in one session of ZooKeeper. Safe for many threads.
 
-    ``everywhere``: the entry is of `broadcast`, so each region inserts the rows itself, and none are replicated.
-    ``begins``: a new chain begins here.
+    ``timeout``: default limit of each call in seconds. ``client``: a started client to use and to end, instead of a new
+    one. Calls raise `Unavailable` if there was no quorum and nothing was sent, `Indefinite` if something was sent and
+    not answered, `ClusterError` if the log no longer exists.
     """
 
-    node_id: str
-    requests: tuple[str, ...]
-    everywhere: bool = False
-    begins: bool = False
+    client: Client
 
-    def encode(self) -> bytes:
-        """JSON, with the ids in base64: as a list of strings they cost ZooKeeper a third more time."""
-        flags = {name: True for name in ("everywhere", "begins") if getattr(self, name)}
-        packed = b64encode(bytes.fromhex("".join(self.requests).replace("-", ""))).decode()
-        return json.dumps({"node_id": self.node_id, "requests": packed} | flags).encode()
-
-    @classmethod
-    def decode(cls, data: bytes | None) -> Entry:
-        """The entry; `VOID`, which has no appends, if ``data`` cannot be read.
-
-        All readers must agree on it. So nested data is refused, and numbers stay text: how deep and how long they may
-        be depends on the reader's Python.
-        """
-        if not data or data.count(b"{") > 1 or data.count(b"[") > 1:
-            return VOID
-        try:
-            fields = json.loads(data, parse_int=str)
-            node_id, requests = fields["node_id"], fields["requests"]
-            if fields.get("begins") is True:
-                return BEGIN
-            if type(requests) is list and all(map(REQUEST_ID.fullmatch, requests)):  # an older format
-                found = tuple(requests)
-            else:
-                groups = _GROUPS.iter_unpack(b64decode(requests, validate=True).hex().encode())
-                found = tuple([b"-".join(each).decode() for each in groups])
-            if NODE_ID.fullmatch(node_id):
-                return cls(node_id, found, fields.get("everywhere") is True)
-        except (ValueError, TypeError, KeyError, AttributeError, struct.error):
-            pass
-        return VOID
-
-
-VOID, BEGIN = Entry("", ()), Entry("", (), begins=True)
-
-
-class Segment(NamedTuple):
-    number: int
-    base: int
-
-    @property
-    def path(self) -> str:
-        return f"{LOG}/s{self.number:010d}"
-
-    def node(self, position: int) -> str:
-        return f"{self.path}/n-{position - self.base - 1:010d}"
-
-    def position(self, created: str) -> int:
-        return self.base + int(created[-10:]) + 1
-
-
-class Log:
-    """The log, read and written from one region. Safe for many threads. `pghc.sequencer` adds the connection.
-
-    ``timeout``: default limit of each call in seconds. Calls raise `Unavailable` if there was no quorum and nothing was
-    sent, `Indefinite` if something was sent and not answered, `ClusterError` if the log no longer exists.
-    """
-
-    def __init__(self, client: KazooClient, region: str, timeout: float, segment_size: int) -> None:
-        self.client, self.region, self.timeout, self.segment_size = client, region, timeout, segment_size
+    def __init__(
+        self, view: View, *, timeout: float = 10.0, segment_size: int = SEGMENT_SIZE, client: Client | None = None
+    ) -> None:
+        deadline = time.monotonic() + timeout
+        self._view = view
+        self.region = view.region
+        self.timeout = timeout
+        self.segment_size = segment_size
         self._segments: list[Segment] = []  # ascending; the last one takes entries
         self._known: dict[int, Segment] = {}  # the same by number
-        self._born, self._seen = 0, 0  # transactions: the log's creation, its last change
+        self._born = 0  # ZooKeeper's transaction that created the log
+        self._seen = 0  # the one that last added or deleted a segment
         self._loaded = threading.Lock()  # for updates of the segments; never held while waiting
-        self._doubted = self._closed = False  # doubted after a lost session: ZooKeeper may have lost its data
-        self._changed, self._connected = threading.Event(), threading.Event()
+        self._doubted = False  # after a lost session, ZooKeeper may have lost its data
+        self._closed = False
+        self._changed = threading.Event()
+        self._connected = threading.Event()
         self._connected.set()
-        client.add_listener(self._on_state)
+        self._room = threading.Event()  # cleared while the log is full
+        self._room.set()
+        self._full = ""  # why it is
+        self.client = connect(view, timeout=timeout) if client is None else client
+        self.client.add_listener(self._on_state)
+        try:
+            self._open(remaining(deadline))
+        except BaseException:
+            self.close()
+            raise
+
+    def _open(self, timeout: float) -> None:
+        """Create the nodes that a new cluster lacks, and learn which segments there are."""
+        with self._guarded("open the log", timeout) as deadline:
+            for path in ("/pghc", APPLIED, orderings.CHAINS):
+                create_if_missing(self.client, path, b"", remaining(deadline))
+            if not self.client.exists_async(LOG).get(timeout=remaining(deadline)):
+                self._begin_first(deadline)
+            self._load(deadline)
+            terms.current(self.client, self._view, self.region, remaining(deadline))  # so there is a term to follow
+
+    def close(self) -> None:
+        """Close the connection. Calls that wait for it or for room end with an error."""
+        self._closed = True
+        self.client.end()
+        self._connected.set()
+        self._room.set()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    # Appending
 
     def take(self, entry: Entry, timeout: float | None = None) -> int:
         """Append ``entry`` to the log. Returns its position, which is above all that were taken before the call.
@@ -148,8 +121,9 @@ class Log:
         If a reply is lost, the entry is created again, and the log has its requests twice. Raises `Unavailable` if the
         entry is certainly not in the log, else `Indefinite`.
         """
-        data, lost = entry.encode(), False
-        deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
+        data = entry.encode()
+        lost = False
+        deadline = self._deadline(timeout)
         try:
             while True:
                 self.await_room("append to the log", remaining(deadline))
@@ -207,6 +181,20 @@ class Log:
         transaction.create(f"{segment.path}/n-", data, sequence=True)
         return transaction.commit_async()
 
+    def begin_chain(self, after: int, timeout: float | None = None) -> int:
+        """Begin a new chain in all regions, at the returned position. Entries before that belong to older chains.
+
+        The position is above ``after``, the highest that any region has settled, even if ZooKeeper has lost its data.
+        Raises `Unavailable`, `Indefinite`, `ClusterError`.
+        """
+        deadline = self._deadline(timeout)
+        tip = self.tip(remaining(deadline))
+        while tip < after:  # again if another client has rotated to a lower one
+            tip = self.rotate(timeout=remaining(deadline), base=after).base
+        return self.take(BEGIN, remaining(deadline))
+
+    # Reading
+
     def read(self, first: int, last: int, timeout: float | None = None) -> list[Entry]:
         """The entries from position ``first`` to ``last``, or as many of them as this region's server has.
 
@@ -217,7 +205,7 @@ class Log:
             while first <= last:
                 segment = self._segment_of(first)
                 parent = self.client.exists_async(segment.path)  # answered first, so all entries that it counts exist
-                window = range(first, min(first + 64, last + 1))  # reads in flight
+                window = range(first, min(first + READS_IN_FLIGHT, last + 1))
                 answers = [self.client.get_async(segment.node(position)) for position in window]
                 end = segment.base
                 try:
@@ -257,8 +245,8 @@ class Log:
         while (left := end - time.monotonic()) > 0:
             self._changed.clear()
             try:
-                # At least LOOK seconds: shorter ones would never reach the next segment on a distant server
-                last = self._look_beyond(position, max(left, LOOK))
+                # A shorter look would never reach the next segment on a distant server
+                last = self._look_beyond(position, max(left, LOOK_SECONDS))
             except Unavailable:
                 if time.monotonic() < end:
                     raise
@@ -302,6 +290,129 @@ class Log:
             self._load(deadline)
             return self._end(self._segments[-1], deadline)
 
+    def times(self, positions: Iterable[int], timeout: float | None = None) -> dict[int, int]:
+        """When these positions were agreed on, in milliseconds since 1970, by the clock of ZooKeeper's leader.
+
+        Truncated and future positions are left out.
+        """
+        with self._guarded("read the log's times", timeout) as deadline:
+            first = self._load(deadline)._segments[0].base + 1
+            asked = {p: self.client.exists_async(self._segment_of(p).node(p)) for p in positions if p >= first}
+            stats = {position: answer.get(timeout=remaining(deadline)) for position, answer in asked.items()}
+        return {position: int(stat.ctime) for position, stat in stats.items() if stat}
+
+    @property
+    def begins_after(self) -> int:
+        """The position before the log's first one, as far as is known here."""
+        return self._segments[0].base
+
+    def check(self, node: str, position: int, first: float = math.inf, timeout: float | None = None) -> int:
+        """The log's tip. Raises `ClusterError` if the log does not continue at ``position``, where ``node`` is.
+
+        ``first``: `begins_after`, read before ``node`` was asked. The log may have been truncated since.
+        """
+        tip = self.tip(timeout)
+        first = min(first, self.begins_after)
+        if position > tip:
+            raise ClusterError(
+                f"{node}: has settled log position {position}, but the log ends at {tip}: "
+                "ZooKeeper's data was deleted, or is older than the database's",
+                "Restore ZooKeeper's data, or begin a new chain without these rows, as `pghc run` does",
+                node=node,
+            )
+        if position < first:
+            raise ClusterError(
+                f"{node}: has settled log position {position}, but the log begins after {first}: "
+                "the database's data is older than what all regions had reported",
+                "Restore the primary's data, or begin a new chain without these rows, as `pghc run` does",
+                node=node,
+            )
+        return tip
+
+    # Decisions beside the log
+
+    def ordering(self, chain: int, proposed: str = "", timeout: float | None = None) -> str:
+        """How the chain that began at position ``chain`` is ordered. The first proposal decides.
+
+        Returns an empty string if there is none. Asks again after a lost connection, until the time is over.
+        """
+        deadline = self._deadline(timeout)
+        while True:
+            try:
+                with self._guarded("learn how the chain is ordered", remaining(deadline)):
+                    return orderings.decide(self.client, chain, proposed, remaining(deadline))
+            except Unavailable:
+                if time.monotonic() >= deadline:
+                    raise
+
+    def term(self, timeout: float | None = None) -> Term:
+        """The region's primary, and the epoch of its term."""
+        with self._guarded("learn who is the primary", timeout) as deadline:
+            return terms.current(self.client, self._view, self.region, remaining(deadline))
+
+    # Truncation and quota
+
+    def report(self, position: int, term: Term, timeout: float | None = None) -> dict[str, int]:
+        """Report that this region has all entries up to ``position`` on more than one server.
+
+        ``term`` is that of the primary which was asked. Raises `Conflict` if the term is over: a deposed primary may
+        have entries that its successor still needs from the log. Returns the reports of all regions, 0 for none.
+        """
+        with self._guarded("report progress", timeout) as deadline:
+            if position:
+                self._report(position, term, deadline)
+            return self.reports(remaining(deadline))
+
+    def _report(self, position: int, term: Term, deadline: float) -> None:
+        """Report only progress: another writer of the region may have reported more, and the log may be truncated."""
+        path = f"{APPLIED}/{self.region}"
+        create_if_missing(self.client, path, b"0", remaining(deadline))
+        before, stat = self.client.get_async(path).get(timeout=remaining(deadline))
+        transaction = self.client.transaction()
+        transaction.check(terms.path(self.region), term.epoch)
+        if position > reported(before):
+            transaction.set_data(path, str(position).encode(), stat.version)
+        # Rolled back: another writer has reported
+        refused = transaction.commit_async().get(timeout=remaining(deadline))[0]
+        if isinstance(refused, Exception) and not isinstance(refused, zk.RolledBackError):
+            raise Conflict(f"{term.node}: its term as primary is over, it has reported nothing", node=term.node)
+
+    def reports(self, timeout: float | None = None) -> dict[str, int]:
+        """The reported position of each region."""
+        with self._guarded("read reports", timeout) as deadline:
+            return truncation.reports(self.client, self._view.topology.names, deadline)
+
+    def truncate(self, below: int, timeout: float | None = None) -> int:
+        """Delete ended segments without any position above ``below``. Returns how many."""
+        with self._guarded("truncate the log", timeout) as deadline:
+            return truncation.truncate(self.client, self._load(deadline)._segments, below, deadline)
+
+    def size(self, timeout: float = 1.0) -> int | None:
+        """About how many bytes this region's ZooKeeper server holds; None if it does not answer."""
+        server = self._view.topology.region(self.region).zookeeper
+        return truncation.server_bytes(self._view.addresses[server], timeout)
+
+    def allow(self, room: bool, why_not: str = "") -> None:
+        """Accept new entries in the log, or block them. ``why_not`` names the region that is behind."""
+        self._full = "" if room else why_not
+        if room:
+            self._room.set()
+        else:
+            self._room.clear()
+
+    def await_room(self, what: str, timeout: float) -> None:
+        """Wait for a quorum, and for room in the log. Raises `Unavailable`, which names ``what`` was to be done."""
+        deadline = time.monotonic() + timeout
+        self.await_quorum(what, timeout)
+        if not self._room.wait(remaining(deadline)):
+            raise Unavailable(
+                f"{self.region}: {what}: the log is full, nothing was written: {self._full}",
+                "Bring back a region that is behind (`pghc status`, `pghc up`), or send more slowly",
+                node=f"{self.region}-zookeeper",
+            )
+
+    # Segments
+
     def rotate(self, segment: Segment | None = None, timeout: float | None = None, base: int = 0) -> Segment:
         """End ``segment`` (default: the current one) and begin the next. Returns the current segment.
 
@@ -314,14 +425,14 @@ class Log:
                 # After ZooKeeper lost its data, this number may have another base
                 data, _ = self.client.get_async(segment.path).get(timeout=remaining(deadline))
                 segment = Segment(segment.number, json.loads(data)["base"])
-            ended = _json(base=segment.base, ended=True)
+            ended = node_data(base=segment.base, ended=True)
             with suppress(zk.BadVersionError, zk.NoNodeError):  # ended before, or truncated
                 self.client.set_async(segment.path, ended, 0).get(timeout=remaining(deadline))
             with suppress(zk.NoNodeError):
                 following = Segment(segment.number + 1, max(self._end(segment, deadline), base))
                 begin = self.client.transaction()
                 begin.check(segment.path, 1)  # it has ended and still exists
-                begin.create(following.path, _json(base=following.base))
+                begin.create(following.path, node_data(base=following.base))
                 begin.commit_async().get(timeout=remaining(deadline))
             return self._load(deadline)._segments[-1]
 
@@ -334,8 +445,8 @@ class Log:
     def _begin_first(self, deadline: float) -> None:
         """Create the log together with its first segment, unless another client just did."""
         begin = self.client.transaction()
-        begin.create(LOG, _json(first=1))
-        begin.create(Segment(1, 0).path, _json(base=0))
+        begin.create(LOG, node_data(first=1))
+        begin.create(Segment(1, 0).path, node_data(base=0))
         begin.commit_async().get(timeout=remaining(deadline))
 
     def _load(self, deadline: float) -> Self:
@@ -347,16 +458,20 @@ class Log:
         if not names:  # the log always has a segment
             raise self._gone()
         if log.czxid != self._born:  # another log: ZooKeeper had lost its data
-            self._born, self._seen, self._known = log.czxid, 0, {}
-        numbers = sorted(int(name[1:]) for name in names if _SEGMENT.fullmatch(name))  # ignore others
+            self._born = log.czxid
+            self._seen = 0
+            self._known = {}
+        numbers = sorted(int(name[1:]) for name in names if SEGMENT_NAME.fullmatch(name))  # ignore others
         asked = {n: self.client.get_async(Segment(n, 0).path) for n in numbers if n not in self._known}
         for number, answer in asked.items():  # after a time-out the next call asks for the rest
             with suppress(zk.NoNodeError):  # truncated just now
-                self._known[number] = Segment(number, json.loads(answer.get(timeout=remaining(deadline))[0])["base"])
+                data, _ = answer.get(timeout=remaining(deadline))
+                self._known[number] = Segment(number, json.loads(data)["base"])
         segments = [self._known[number] for number in numbers if number in self._known]
         with self._loaded:
             if log.czxid == self._born and log.pzxid >= self._seen:  # else another thread has a newer answer
-                self._seen, self._known = log.pzxid, {segment.number: segment for segment in segments}
+                self._seen = log.pzxid
+                self._known = {segment.number: segment for segment in segments}
                 self._segments = segments or self._segments
         return self
 
@@ -398,10 +513,12 @@ class Log:
             return min(_last(segment, stat), following.base)
         return _last(segment, stat)
 
+    # The session
+
     @contextmanager
     def _guarded(self, what: str, timeout: float | None) -> Iterator[float]:
         """Run reads and idempotent changes before a deadline, with kazoo's errors translated."""
-        deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
+        deadline = self._deadline(timeout)
         self.await_quorum(what, remaining(deadline))
         try:
             yield deadline
@@ -413,10 +530,6 @@ class Log:
                 "Is its data that of this cluster? See `pghc status`",
                 node=f"{self.region}-zookeeper",
             ) from error
-
-    def await_room(self, what: str, timeout: float) -> None:
-        """Wait until an entry can be created; in `Sequencer` also until the log has room. Raises `Unavailable`."""
-        self.await_quorum(what, timeout)
 
     def await_quorum(self, what: str, timeout: float) -> None:
         """Wait for a server with a quorum. Raises `Unavailable`."""
@@ -441,17 +554,10 @@ class Log:
     def _wake(self, _event: object = None) -> None:
         self._changed.set()
 
+    def _deadline(self, timeout: float | None) -> float:
+        return time.monotonic() + (self.timeout if timeout is None else timeout)
+
 
 def _last(segment: Segment, stat: ZnodeStat) -> int:
     """The last position in ``segment``: its node counts creations plus deletions, and the remaining children."""
     return segment.base + (int(stat.cversion) + int(stat.numChildren)) // 2
-
-
-def position_of(segment: Segment, results: Sequence[object]) -> int | None:
-    """The position of the created entry, from its transaction's results; None if ``segment`` has ended."""
-    created = results[-1]
-    return segment.position(created) if isinstance(created, str) else None
-
-
-def _json(**fields: object) -> bytes:
-    return json.dumps(fields).encode()

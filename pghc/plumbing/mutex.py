@@ -13,11 +13,13 @@ from kazoo import exceptions as zk
 from kazoo.recipe.lock import Lock
 
 from pghc.errors import Indefinite, Unavailable
+from pghc.plumbing.zookeeper import LOST, Client, connect, create_if_missing
 from pghc.topology import View
-from pghc.zookeeper import LOST, Client, connect, create_if_missing
 
-#: Seconds to try to withdraw an attempt.
-WITHDRAW = 60.0
+__all__ = ["Mutex", "Register"]
+
+#: How long a client tries to withdraw an attempt on the lock.
+WITHDRAW_SECONDS = 60.0
 #: The outcome of an attempt on the lock that its caller has given up.
 GIVEN_UP = False, None
 
@@ -29,7 +31,8 @@ class Mutex:
     """
 
     def __init__(self, view: View, name: str, *, timeout: float = 10.0) -> None:
-        self.region, self.timeout = view.region, timeout
+        self.region = view.region
+        self.timeout = timeout
         self._path = f"/pghc/mutex/{name}"
         self._number = f"{self._path}-number"
         self.client = connect(view, timeout=timeout)
@@ -99,7 +102,8 @@ class Register:
     """
 
     def __init__(self, client: Client, name: str, *, timeout: float = 10.0) -> None:
-        self.client, self.timeout = client, timeout
+        self.client = client
+        self.timeout = timeout
         self._path = f"/pghc/registers/{name}"
         try:
             create_if_missing(client, self._path, b"null", timeout, makepath=True)
@@ -171,7 +175,7 @@ def _withdraw(lock: Lock) -> None:
 
     kazoo tries only once, and fails if the reply to the node's creation was lost with the connection.
     """
-    end = time.monotonic() + WITHDRAW
+    end = time.monotonic() + WITHDRAW_SECONDS
     while time.monotonic() < end:
         try:
             lock.client.sync(lock.path)

@@ -1,0 +1,124 @@
+"""Writing to a region's primary: insert an entry, apply entries of the log, wait for the entries before.
+
+::
+
+    with Store(view) as store:
+        before = store.wait_for(position - 1, timeout=10)
+        store.insert(successor(before, store.node), request_id, before.chain)
+
+Larger statements are functions in ``schema.sql``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from uuid import UUID
+
+from pghc.chain import Row
+from pghc.errors import Conflict
+from pghc.plumbing.applier import Applier
+from pghc.plumbing.fold import Cursor
+from pghc.plumbing.progress import Progress
+from pghc.plumbing.reader import Primary
+from pghc.topology import View
+
+__all__ = ["Store"]
+
+
+class Store(Primary):
+    """Reads and writes the primary of a region, and waits for entries there."""
+
+    def __init__(self, view: View, *, timeout: float = 5.0, connections: int = 8) -> None:
+        super().__init__(view, timeout=timeout, connections=connections)
+        self._progress = Progress(self)
+
+    def close(self) -> None:
+        self._progress.close()
+        super().close()
+
+    def wait_for(self, position: int, timeout: float) -> Cursor:
+        """Wait until every log position up to ``position`` is settled in this region; woken by NOTIFY, no polling.
+
+        Returns the cursor. It may be beyond ``position``, in a later chain, or after a time-out before ``position``.
+        """
+        return self._progress.wait_for(position, timeout)
+
+    def heard(self, within: float) -> Cursor | None:
+        """The cursor, if the server has sent it in the last ``within`` seconds; else None. Sends no query."""
+        return self._progress.heard(within)
+
+    def known(self, requests: Sequence[str], timeout: float | None = None) -> tuple[Cursor, dict[str, Row]]:
+        """The cursor, and the rows of those ``requests`` that have one up to there. In one snapshot."""
+        query = """select c.position, c.zk_id, c.hash, c.chain, r.request_id::text, e.zk_id, e.node_id, e.hash
+                   from pghc.cursor c left join (pghc.request r join public.chain e using (zk_id))
+                   on r.request_id = any(%b::text[]::uuid[]) and r.zk_id <= c.zk_id"""
+        found = self.rows(query, list(requests), what="look up requests", timeout=timeout)
+        return Cursor(*found[0][:4]), {row[4]: Row(*row[5:]) for row in found if row[4]}
+
+    def insert(self, row: Row, request_id: str, chain: int, timeout: float | None = None) -> None:
+        """Insert ``row`` as it is into the chain that began at log position ``chain``.
+
+        Raises `Conflict` when its place is taken or that chain has ended, `Unavailable`, or `Indefinite`.
+        """
+        what = f"insert entry {row.zk_id}"
+        with self.connection(what, writes=True, timeout=timeout) as connection:
+            query = "select pghc.insert(%s, %s, %s, %s, %s)"
+            inserted = connection.execute(query, (*row, request_id, chain)).fetchone()
+        if inserted != (True,):
+            raise Conflict(
+                f"{self.node}: {what}: the chain that this writer knows has ended, nothing was written",
+                "Append again: the entry will be in the new chain",
+                node=self.node,
+            )
+
+    def apply(
+        self,
+        old: Cursor,
+        new: Cursor,
+        rows: Sequence[Row],
+        requests: Sequence[tuple[str, int, int]],
+        timeout: float | None = None,
+    ) -> bool:
+        """Move the cursor from ``old`` to ``new`` and add ``rows``, in one transaction.
+
+        ``requests``: (request_id, zk_id, position) of each row. Returns False, and changes nothing, if the cursor is no
+        longer at ``old``. Rows that have already arrived by replication are accepted if they are the same. Raises
+        `Conflict` when a different row or request is there, `Unavailable`, or `Indefinite` when the answer was lost.
+        """
+        what = f"apply log positions {old.position + 1} to {new.position}"
+        zk_ids, node_ids, hashes = zip(*rows, strict=True) if rows else ((), (), ())
+        ids, _, positions = zip(*requests, strict=True) if requests else ((), (), ())
+        with self.connection(what, writes=True, timeout=timeout) as connection:
+            query = """select pghc.apply(%s, %s, %s, %s, %s, %s,
+                                         %b::bigint[], %b::text[], %b::text[], %b::text[]::uuid[], %b::bigint[])"""
+            columns = [list(column) for column in (zk_ids, node_ids, hashes, ids, positions)]
+            applied = connection.execute(query, (old.chain, old.position, old.zk_id, *new[:3], *columns)).fetchone()
+        return applied == (True,)
+
+    def applier(self) -> Applier:
+        """The right to apply the log in this region. Raises `Conflict` while another session has it."""
+        return Applier(self)
+
+    # A chain's *mark* is a row of pghc.request with zk_id 0. Its request id is 4 zero bytes, 4 bytes of the chain's
+    # position, and the first 8 bytes of the ordering's name. Only the next two methods know this format. A table would
+    # be plainer, but each existing cluster would have to add it to every primary, publication and subscription before
+    # its next append, with all regions reachable.
+
+    def mark(self, chain: int, ordering: str, timeout: float | None = None) -> None:
+        """Let every region know how writers have agreed to order this chain, also a region without a quorum.
+
+        The mark is replicated as requests are, and is deleted with its chain. Raises `Unavailable`.
+        """
+        name = UUID(bytes=bytes(4) + (chain % 2**32).to_bytes(4) + ordering.encode()[:8].ljust(8, b"\0"))
+        # With the cursor's lock, so that neither a new chain nor the same mark from another region comes between
+        query = """insert into pghc.request (request_id, zk_id, position)
+                   select %s, 0, chain from pghc.cursor where chain = %s for update on conflict do nothing"""
+        with self.connection("mark the chain's ordering", timeout=timeout) as connection:
+            connection.execute(query, (name, chain))
+
+    def marked(self, chain: int, timeout: float | None = None) -> str:
+        """The ordering in the mark of this chain; empty if there is none."""
+        query = """select request_id from pghc.request
+                   where request_id < '00000001-0000-0000-0000-000000000000' and zk_id = 0 and position = %s"""
+        marks = self.rows(query, chain, what="read the chain's ordering", timeout=timeout)
+        return str(marks[0][0].bytes[8:].rstrip(b"\0").decode(errors="replace")) if marks else ""

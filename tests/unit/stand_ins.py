@@ -1,0 +1,22 @@
+"""Parts of a writer whose connections are mocks."""
+
+from __future__ import annotations
+
+from typing import Any
+from unittest.mock import Mock, patch
+
+from pghc.cluster.topologies import load
+from pghc.plumbing.entries import Segment
+from pghc.plumbing.sequencer import Sequencer
+from pghc.topology import Credentials, View
+
+VIEW = View("us-east", load(), {}, Credentials())
+
+
+def a_sequencer(*segments: Segment, **options: Any) -> Sequencer:
+    """One that knows these segments. Its ``client`` is a mock."""
+    with patch.object(Sequencer, "_open"):
+        sequencer = Sequencer(VIEW, client=Mock(), **options)
+    sequencer._segments = list(segments)
+    sequencer._known = {segment.number: segment for segment in segments}
+    return sequencer
