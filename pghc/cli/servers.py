@@ -35,12 +35,18 @@ def down(cluster: Backend, purge: bool) -> None:
         where = f"{before.backend} cluster in {before.directory}"
         said = f"The {where} is stopped." if before.running else f"No {where} was running."
     absent = purge and isinstance(cluster, Embedded) and not ClusterDirectory(cluster.directory).holds_cluster()
+    left = ClusterDirectory(cluster.directory).data_left_behind() if purge and isinstance(cluster, Embedded) else None
     with interrupts.held(), terminal.bar("stopping the cluster"):
         cluster.down(purge=purge)
     terminal.note(said)
     if purge:
         runs = own_place("runs")
         deleted = "There is no cluster to delete." if absent else "Its data is deleted."
+        if left:
+            deleted = (
+                f"Its settings are deleted, but not its data: the cluster was moved or copied here without {left}. "
+                "Delete that directory, unless the original of a copy still uses it."
+            )
         terminal.note(f"{deleted} Histories of runs are kept in {runs}, downloads in {cache()}.")
 
 

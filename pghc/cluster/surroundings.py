@@ -153,7 +153,7 @@ REMEDIES = {
     "Permission denied": "Choose a --dir that you can write to.",
     "Too many open files": "Raise `ulimit -n`.",
     "Resource temporarily unavailable": TOO_MANY,
-    "Cannot allocate memory": "A cluster needs 400 MB of memory. End other programs, or raise the container's limit.",
+    "Cannot allocate memory": "A cluster needs 500 MB of memory. End other programs, or raise the container's limit.",
     "could not look up effective user ID": "Add a line for this user id to /etc/passwd, or install nss_wrapper.",
 }
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 
 import pytest
 
+from pghc.cli import servers
 from pghc.cluster.local import places, processes
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
@@ -119,6 +120,18 @@ def test_data_outside_of_the_directory_belongs_to_the_original_alone(tmp_path, m
     assert contents(tmp_path) == before
     Embedded(tmp_path / "first").down(purge=True)
     assert contents(tmp_path) == {"outside": False}
+
+
+def test_a_purge_names_the_data_that_a_moved_cluster_has_left_behind(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(places, "OUTSIDE", tmp_path / "outside")
+    data = places.OUTSIDE / places._outside_name(tmp_path / "first")
+    stopped_cluster(tmp_path / "first", data)
+    assert ClusterDirectory(tmp_path / "first").data_left_behind() is None
+    servers.down(Embedded((tmp_path / "first").rename(tmp_path / "moved")), purge=True)
+    said = "".join(capsys.readouterr().err.split())
+    assert str(data) in said
+    assert "Itsdataisdeleted" not in said
+    assert data.exists()
 
 
 def test_missing_data_is_named(tmp_path):

@@ -200,6 +200,17 @@ class ClusterDirectory:
                 return places.own_data(self.directory, Path(str(saved["data"])))
         return places.guess_data(self.directory)
 
+    def data_left_behind(self) -> Path | None:
+        """Root's data that stayed at its place when the directory was moved or copied.
+
+        `purge` keeps it, because the original of a copy still needs it.
+        """
+        with suppress(ClusterError, OSError):
+            saved = Path(str((_read(self._cluster) or {}).get("data", "")))
+            if saved.parent == places.OUTSIDE and saved.exists() and not self.data().exists():
+                return saved
+        return None
+
     def data_version(self) -> int | None:
         """The major version of the Postgres that has written the data; None if there is no data."""
         with suppress(OSError, ValueError):
