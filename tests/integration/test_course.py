@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -15,25 +16,31 @@ from pghc.cluster.local.embedded import Embedded
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
 ROOT = Path(__file__).parents[2]
-LESSON = "19-counting"
-RIGHT = (ROOT / "notebooks/solutions/19.py").read_text()
-ANSWERS = {"right": RIGHT, "wrong": RIGHT.replace("max(x[0], y[0])", "x[0] + y[0]")}
+LESSON = "02-chain"
+#: One right answer and one wrong one.
+ANSWERS = {
+    "append": (ROOT / "notebooks/solutions/02-append.py").read_text(),
+    "verify": 'WRONG_ENTRIES = "select zk_id from chain where false"',
+}
 
 
-def exercise(notebook: nbformat.NotebookNode) -> nbformat.NotebookNode:
-    [found] = [cell for cell in notebook.cells if "exercise" in cell.metadata.get("tags", [])]
-    return found
+def read(path: Path) -> nbformat.NotebookNode:
+    return nbformat.read(path, as_version=4)
 
 
-def errors(course: Path, who: str) -> dict[str, str]:
-    """By tag: what the cells of a graded notebook raised."""
-    notebook = nbformat.read(course / "autograded" / who / LESSON / f"{LESSON}.ipynb", as_version=4)
-    return {
-        cell.metadata["tags"][0]: output.evalue
-        for cell in notebook.cells
-        for output in cell.get("outputs", [])
-        if output.output_type == "error"
-    }
+def exercises(notebook: nbformat.NotebookNode) -> dict[str, nbformat.NotebookNode]:
+    tags = ((tag, cell) for cell in notebook.cells for tag in cell.metadata.get("tags", []))
+    return {tag.removeprefix("exercise-"): cell for tag, cell in tags if tag.startswith("exercise-")}
+
+
+def code(notebook: nbformat.NotebookNode) -> list[str]:
+    return [cell.source.rstrip() for cell in notebook.cells if cell.cell_type == "code"]
+
+
+def failed(notebook: nbformat.NotebookNode) -> list[str]:
+    """The tags of the cells that raised an error."""
+    cells = [cell for cell in notebook.cells if any(each.output_type == "error" for each in cell.get("outputs", []))]
+    return [cell.metadata.tags[0] for cell in cells]
 
 
 @pytest.fixture(scope="module")
@@ -53,37 +60,43 @@ def nbgrader(course: Path, cluster: Embedded, *words: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_every_lesson_has_a_source_with_its_solution_and_what_a_teacher_changed_is_left(course: Path) -> None:
-    for lesson in (ROOT / "notebooks").glob("*.ipynb"):
-        made = nbformat.read(course / "source" / lesson.stem / lesson.name, as_version=4)
-        assert (ROOT / f"notebooks/solutions/{lesson.name[:2]}.py").read_text() in exercise(made).source
-    changed = course / "source/00-tour/00-tour.ipynb"
-    changed.write_text("changed")
+def test_every_lesson_has_a_source_with_its_solutions_and_its_links_lead_to_assignments(course: Path) -> None:
+    for lesson in (ROOT / "notebooks").glob("[0-9]-*/*.ipynb"):
+        place = course / "source" / lesson.stem
+        made = read(place / lesson.name)
+        for name, cell in exercises(made).items():
+            assert (ROOT / f"notebooks/solutions/{lesson.name[:2]}-{name}.py").read_text() in cell.source
+        text = "\n".join(cell.source for cell in made.cells if cell.cell_type == "markdown")
+        for target in re.findall(r"\]\((?!https?:)([^)]+)\)", text):
+            assert (place / target).is_file()
+
+
+def test_what_a_teacher_changed_is_left(course: Path) -> None:
+    changed = course / "source/01-causality/01-causality.ipynb"
+    notebook = read(changed)
+    notebook.cells[0].source += "\n\nDue on Friday."
+    nbformat.write(notebook, changed)
     subprocess.run([ROOT / ".venv-course/bin/python", ROOT / "scripts/course.py", course], check=True)
-    assert changed.read_text() == "changed"
+    assert read(changed) == notebook
 
 
-def test_nbgrader_releases_the_lesson_collects_answers_and_gives_the_right_one_the_point(
+def test_nbgrader_releases_the_lesson_collects_answers_and_gives_only_the_right_one_a_point(
     course: Path, running_cluster: Embedded
 ) -> None:
     nbgrader(course, running_cluster, "generate_assignment", LESSON)
-    released = course / "release" / LESSON / f"{LESSON}.ipynb"
-    ours = nbformat.read(ROOT / f"notebooks/{LESSON}.ipynb", as_version=4)
-    cells = nbformat.read(released, as_version=4).cells
-    assert [cell.source.rstrip() for cell in cells] == [cell.source for cell in ours.cells], "students get the lesson"
-    assert not any(cell.get("outputs") for cell in cells)
+    notebook = read(course / "release" / LESSON / f"{LESSON}.ipynb")
+    assert code(notebook) == code(read(ROOT / f"notebooks/1-core/{LESSON}.ipynb")), "students get no solution"
+    assert not any(cell.get("outputs") for cell in notebook.cells)
 
+    for name, cell in exercises(notebook).items():
+        cell.source = ANSWERS[name]
     sent = course / "downloaded" / LESSON / "archive"
     sent.mkdir(parents=True)
-    for who, answer in ANSWERS.items():
-        notebook = nbformat.read(released, as_version=4)
-        exercise(notebook).source += f"\n\n{answer}"
-        nbformat.write(notebook, sent / f"{who}_{LESSON}.ipynb")
+    nbformat.write(notebook, sent / f"alice_{LESSON}.ipynb")
     nbgrader(course, running_cluster, "zip_collect", LESSON)
     nbgrader(course, running_cluster, "autograde", LESSON)
     nbgrader(course, running_cluster, "export")
     with (course / "grades.csv").open() as file:
         scores = {row["student_id"]: (float(row["score"]), float(row["max_score"])) for row in csv.DictReader(file)}
-    assert scores == {"right": (1, 1), "wrong": (0, 1)}
-    assert errors(course, "right") == {}
-    assert errors(course, "wrong").keys() == {"check"}
+    assert scores == {"alice": (1, 2)}
+    assert failed(read(course / "autograded/alice" / LESSON / f"{LESSON}.ipynb")) == ["check-verify"]
