@@ -18,22 +18,26 @@ sys.meta_path.insert(0, OldNames())  # released programs import some names from 
 
 _NAMES = {
     "pghc.chain": ["ROOT", "Row", "extend", "link", "successor"],
+    "pghc.compat.lessons": ["exercises"],
+    "pghc.compat.lessons.board": ["Board", "watch_chain"],
+    "pghc.compat.lessons.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
+    "pghc.compat.lessons.judging": ["SequencedWriter", "judge", "judge_pages", "time_steps"],
+    "pghc.compat.lessons.repair": ["skip_what_waits"],
+    "pghc.compat.lessons.seats": ["STAMP", "Seats", "Tally"],
+    "pghc.compat.lessons.sessions": [
+        "Clients",
+        "any_replica",
+        "not_older",
+        "own_primary",
+        "replay_held",
+        "up_to_the_log",
+        "wait_for_news",
+    ],
+    "pghc.compat.lessons.sleeper": ["Sleeper", "hold_and_sleep"],
     "pghc.compat.plumbing": ["sent"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
-    "pghc.lab": ["exercises"],
-    "pghc.lab.board": ["Board", "watch_chain"],
-    "pghc.lab.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
     "pghc.lab.database": ["Database"],
     "pghc.lab.lab": ["Lab"],
-    "pghc.lab.lessons": [
-        "SequencedWriter",
-        "judge",
-        "judge_pages",
-        "predict",
-        "show_source",
-        "skip_what_waits",
-        "time_steps",
-    ],
     "pghc.lab.losses": ["OpenTransaction", "replicas_away"],
     "pghc.lab.plots": [
         "calls",
@@ -45,17 +49,7 @@ _NAMES = {
         "spacetime",
         "times_given",
     ],
-    "pghc.lab.seats": ["STAMP", "Seats", "Tally"],
-    "pghc.lab.sessions": [
-        "Clients",
-        "any_replica",
-        "not_older",
-        "own_primary",
-        "replay_held",
-        "up_to_the_log",
-        "wait_for_news",
-    ],
-    "pghc.lab.sleeper": ["Sleeper", "hold_and_sleep"],
+    "pghc.lab.predictions": ["predict", "show_source"],
     "pghc.lab.timeline": ["Lag"],
     "pghc.plumbing.entries": ["Entry"],
     "pghc.plumbing.mutex": ["Mutex", "Register"],
@@ -79,26 +73,36 @@ if TYPE_CHECKING:
     from pghc.chain import extend as extend
     from pghc.chain import link as link
     from pghc.chain import successor as successor
+    from pghc.compat.lessons import exercises as exercises
+    from pghc.compat.lessons.board import Board as Board
+    from pghc.compat.lessons.board import watch_chain as watch_chain
+    from pghc.compat.lessons.capstone import answered as answered
+    from pghc.compat.lessons.capstone import ordeal as ordeal
+    from pghc.compat.lessons.capstone import own_writer as own_writer
+    from pghc.compat.lessons.capstone import under_nemesis as under_nemesis
+    from pghc.compat.lessons.judging import SequencedWriter as SequencedWriter
+    from pghc.compat.lessons.judging import judge as judge
+    from pghc.compat.lessons.judging import judge_pages as judge_pages
+    from pghc.compat.lessons.judging import time_steps as time_steps
+    from pghc.compat.lessons.repair import skip_what_waits as skip_what_waits
+    from pghc.compat.lessons.seats import STAMP as STAMP
+    from pghc.compat.lessons.seats import Seats as Seats
+    from pghc.compat.lessons.seats import Tally as Tally
+    from pghc.compat.lessons.sessions import Clients as Clients
+    from pghc.compat.lessons.sessions import any_replica as any_replica
+    from pghc.compat.lessons.sessions import not_older as not_older
+    from pghc.compat.lessons.sessions import own_primary as own_primary
+    from pghc.compat.lessons.sessions import replay_held as replay_held
+    from pghc.compat.lessons.sessions import up_to_the_log as up_to_the_log
+    from pghc.compat.lessons.sessions import wait_for_news as wait_for_news
+    from pghc.compat.lessons.sleeper import Sleeper as Sleeper
+    from pghc.compat.lessons.sleeper import hold_and_sleep as hold_and_sleep
     from pghc.compat.plumbing import sent as sent
     from pghc.errors import Conflict as Conflict
     from pghc.errors import Indefinite as Indefinite
     from pghc.errors import Unavailable as Unavailable
-    from pghc.lab import exercises as exercises
-    from pghc.lab.board import Board as Board
-    from pghc.lab.board import watch_chain as watch_chain
-    from pghc.lab.capstone import answered as answered
-    from pghc.lab.capstone import ordeal as ordeal
-    from pghc.lab.capstone import own_writer as own_writer
-    from pghc.lab.capstone import under_nemesis as under_nemesis
     from pghc.lab.database import Database as Database
     from pghc.lab.lab import Lab as Lab
-    from pghc.lab.lessons import SequencedWriter as SequencedWriter
-    from pghc.lab.lessons import judge as judge
-    from pghc.lab.lessons import judge_pages as judge_pages
-    from pghc.lab.lessons import predict as predict
-    from pghc.lab.lessons import show_source as show_source
-    from pghc.lab.lessons import skip_what_waits as skip_what_waits
-    from pghc.lab.lessons import time_steps as time_steps
     from pghc.lab.losses import OpenTransaction as OpenTransaction
     from pghc.lab.losses import replicas_away as replicas_away
     from pghc.lab.plots import calls as calls
@@ -109,18 +113,8 @@ if TYPE_CHECKING:
     from pghc.lab.plots import rewrites as rewrites
     from pghc.lab.plots import spacetime as spacetime
     from pghc.lab.plots import times_given as times_given
-    from pghc.lab.seats import STAMP as STAMP
-    from pghc.lab.seats import Seats as Seats
-    from pghc.lab.seats import Tally as Tally
-    from pghc.lab.sessions import Clients as Clients
-    from pghc.lab.sessions import any_replica as any_replica
-    from pghc.lab.sessions import not_older as not_older
-    from pghc.lab.sessions import own_primary as own_primary
-    from pghc.lab.sessions import replay_held as replay_held
-    from pghc.lab.sessions import up_to_the_log as up_to_the_log
-    from pghc.lab.sessions import wait_for_news as wait_for_news
-    from pghc.lab.sleeper import Sleeper as Sleeper
-    from pghc.lab.sleeper import hold_and_sleep as hold_and_sleep
+    from pghc.lab.predictions import predict as predict
+    from pghc.lab.predictions import show_source as show_source
     from pghc.lab.timeline import Lag as Lag
     from pghc.plumbing.entries import Entry as Entry
     from pghc.plumbing.mutex import Mutex as Mutex

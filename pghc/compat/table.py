@@ -236,14 +236,40 @@ MOVED: dict[str, dict[str, str]] = {
     #
     # Servers on Kubernetes
     "pghc.cluster.kubernetes.manifests": {"main": "pghc.cluster.kubernetes.manifests.__main__"},
-    "pghc.lab.kubernetes": {REST: "pghc.compat.kubernetes"},
+    "pghc.lab.kubernetes": {REST: "pghc.compat.lessons.kubernetes"},
     #
     # The lessons
     "pghc.cli.lessons": dict.fromkeys(["CARRIED", "CHECKOUT", "COPY"], "pghc.cli.copies"),
-    "pghc.lab.lessons": {"Maker": "pghc.lab.judging", "P": "pghc.lab.checking"},
-    "pghc.lab.exercises": {
-        "lesson15": "pghc.compat.kubernetes",
-        "lesson16": "pghc.compat.kubernetes",
+    "pghc.lab.board": {REST: "pghc.compat.lessons.board"},
+    "pghc.lab.capstone": {REST: "pghc.compat.lessons.capstone"},
+    "pghc.lab.carried": {REST: "pghc.compat.lessons.carried"},
+    "pghc.lab.consensus": {REST: "pghc.compat.lessons.consensus"},
+    "pghc.lab.exercises": {REST: "pghc.compat.lessons.exercises"},
+    "pghc.lab.judging": {REST: "pghc.compat.lessons.judging"},
+    "pghc.lab.leases": {REST: "pghc.compat.lessons.leases"},
+    "pghc.lab.repair": {REST: "pghc.compat.lessons.repair"},
+    "pghc.lab.seats": {REST: "pghc.compat.lessons.seats"},
+    "pghc.lab.sessions": {REST: "pghc.compat.lessons.sessions"},
+    "pghc.lab.sleeper": {REST: "pghc.compat.lessons.sleeper"},
+    "pghc.lab.lessons": {
+        "P": "pghc.lab.checking",
+        "UNANSWERED": "pghc.lab.checking",
+        "Result": "pghc.lab.checking",
+        "Wrong": "pghc.lab.checking",
+        "checker": "pghc.lab.checking",
+        "expect": "pghc.lab.checking",
+        "unwritten": "pghc.lab.checking",
+        "Maker": "pghc.compat.lessons.judging",
+        "SequencedWriter": "pghc.compat.lessons.judging",
+        "Takes": "pghc.compat.lessons.judging",
+        "judge": "pghc.compat.lessons.judging",
+        "judge_pages": "pghc.compat.lessons.judging",
+        "time_steps": "pghc.compat.lessons.judging",
+        "Outcome": "pghc.lab.predictions",
+        "Prediction": "pghc.lab.predictions",
+        "predict": "pghc.lab.predictions",
+        "show_source": "pghc.lab.predictions",
+        "skip_what_waits": "pghc.compat.lessons.repair",
     },
     #
 }

@@ -26,9 +26,9 @@ from waiting import eventually, until
 from pghc.chain import Row, link
 from pghc.cli.commands import main
 from pghc.cluster.local.embedded import Embedded
+from pghc.compat.lessons.judging import judge
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
-from pghc.lab.lessons import judge
 from pghc.plumbing.entries import Entry
 from pghc.plumbing.reader import Reader
 from pghc.plumbing.sequencer import Sequencer

@@ -21,9 +21,8 @@ from hypothesis import strategies as st
 from pghc.chain import Row
 from pghc.cluster.surroundings import python_environment
 from pghc.cluster.topologies import load
-from pghc.faults.schedule import Event as Fault
-from pghc.lab import capstone, exercises
-from pghc.lab.capstone import (
+from pghc.compat.lessons import capstone, exercises
+from pghc.compat.lessons.capstone import (
     LATE,
     LEAST,
     TIMEOUT,
@@ -34,8 +33,9 @@ from pghc.lab.capstone import (
     ordeal,
     standstill,
 )
+from pghc.compat.lessons.judging import Numbers
+from pghc.faults.schedule import Event as Fault
 from pghc.lab.checking import unwritten
-from pghc.lab.judging import Numbers
 from pghc.verify.checker import check
 from pghc.verify.history import Event
 from pghc.writers import NAMES, Base, writer_class
@@ -276,7 +276,7 @@ def test_a_sequencer_that_returns_no_number_is_told_so() -> None:
 
 
 def test_where_modules_are_looked_for_nobody_else_may_write() -> None:
-    code = "from pghc.lab.capstone import _modules as m; import os; print(oct(os.stat(m()).st_mode & 0o777), m())"
+    code = "from pghc.compat.lessons.capstone import _modules as m; print(oct(m().stat().st_mode & 0o777), m())"
     mode, path = run_python(code).split()
     assert mode == "0o700"
     assert not os.path.exists(path), "it goes with its process"  # noqa: PTH110

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from pghc.compat.lessons import exercises
 from pghc.errors import BadInput
-from pghc.lab import exercises
-from pghc.lab.lessons import Result
+from pghc.lab.checking import Result
 from pghc.verify.clocks import Journals, Judged, Step, judged, lamport, links, pasts, precedes, vectors
 
 REGIONS = ("us", "eu", "ap")

@@ -16,10 +16,10 @@ from hypothesis import strategies as st
 from judging import build_for_lists
 
 from pghc.chain import Row, extend
+from pghc.compat.lessons import exercises
+from pghc.compat.lessons.sessions import Session, wait_for_news
 from pghc.errors import BadInput
-from pghc.lab import exercises
-from pghc.lab.lessons import Result
-from pghc.lab.sessions import Session, wait_for_news
+from pghc.lab.checking import Result
 from pghc.verify.checker import check
 from pghc.verify.history import Event, Read, Type
 from pghc.verify.promises import (

@@ -14,8 +14,8 @@ from typing import NamedTuple, Self
 
 import pandas as pd
 
+from pghc.compat.lessons.carried import Carried
 from pghc.errors import Behind, Conflict, PghcError
-from pghc.lab.carried import Carried
 from pghc.lab.timeline import refused
 from pghc.lab.writes import Message
 from pghc.plumbing.reader import Reader

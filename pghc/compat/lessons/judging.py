@@ -18,8 +18,8 @@ from kazoo.handlers.threading import KazooTimeoutError
 
 from pghc.chain import Row, extend, link
 from pghc.cluster import Backend
+from pghc.compat.lessons.board import Glance
 from pghc.errors import Indefinite
-from pghc.lab.board import Glance
 from pghc.plumbing.store import Store
 from pghc.plumbing.zookeeper import connect
 from pghc.topology import View

@@ -1,4 +1,4 @@
-"""The checkers of the lessons' exercises. Each takes the reader's answer and returns a `Result`."""
+"""The checks of the released lessons' exercises. Each takes the reader's answer and returns a `Result`."""
 
 from __future__ import annotations
 
@@ -12,10 +12,12 @@ from typing import Protocol, cast
 
 from pghc.chain import ROOT, Row, extend, link, successor
 from pghc.cluster import Backend
+from pghc.compat.lessons.capstone import answered, judge_writer
+from pghc.compat.lessons.judging import OwnAppend, Region, SequencedWriter, Takes, judge
+from pghc.compat.lessons.kubernetes import lesson15 as lesson15
+from pghc.compat.lessons.kubernetes import lesson16 as lesson16
 from pghc.errors import BadInput, Conflict, Indefinite, PghcError, Unavailable, raised
-from pghc.lab.capstone import answered, judge_writer
 from pghc.lab.checking import Wrong, checker, expect, unwritten
-from pghc.lab.judging import OwnAppend, Region, SequencedWriter, Takes, judge
 from pghc.topology import View
 from pghc.verify.clocks import join, precedes
 from pghc.verify.promises import GUARANTEES, Operation, broken_guarantees

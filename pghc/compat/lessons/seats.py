@@ -12,8 +12,8 @@ from typing import Any
 import pandas as pd
 from IPython.display import Code
 
+from pghc.compat.lessons.carried import Carried
 from pghc.errors import BadInput, Behind, Conflict
-from pghc.lab.carried import Carried
 from pghc.topology import View
 from pghc.verify.clocks import Step
 
