@@ -30,14 +30,16 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import subscription, wait_for_mesh
 from pghc.cluster.topologies import load
 from pghc.lab import plots
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Reader, Store
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.topology import Topology
 from pghc.workload import chains, runs
 from pghc.workload.clients import Settings
 from pghc.writers import open_writer
 
-from . import alternatives, etcd, etcd_servers, transactions
+from . import alternatives, etcd_servers, etcd_writer, transactions
 from .alternatives import run_sql
 
 
@@ -251,8 +253,9 @@ class Bench:
             with alternatives.one_primary(self.views, self.topology.central):
                 run = self.run(f"{alternatives.__name__}:OnePrimary", clients)
             return self.line(name, clients, run, self.verdict(run.appends + run.unknown))
-        view, kind = self.views[self.leader], etcd.Etcd if name == ETCD else alternatives.ZooKeeper
-        with etcd.members(view) if name == ETCD else nullcontext():
+        view = self.views[self.leader]
+        kind = etcd_writer.Etcd if name == ETCD else alternatives.ZooKeeper
+        with etcd_writer.members(view) if name == ETCD else nullcontext():
             run = self.run(f"{kind.__module__}:{kind.__name__}", clients)
             with kind(view) as stored:
                 return self.line(name, clients, run, stored.verdict(run.appends))

@@ -18,20 +18,28 @@ sys.meta_path.insert(0, OldNames())  # released programs import some names from 
 
 _NAMES = {
     "pghc.chain": ["ROOT", "Row", "extend", "link", "successor"],
+    "pghc.compat.lessons": ["exercises"],
+    "pghc.compat.lessons.board": ["Board", "watch_chain"],
+    "pghc.compat.lessons.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
+    "pghc.compat.lessons.judging": ["SequencedWriter", "judge", "judge_pages", "time_steps"],
+    "pghc.compat.lessons.repair": ["skip_what_waits"],
+    "pghc.compat.lessons.seats": ["STAMP", "Seats", "Tally"],
+    "pghc.compat.lessons.sessions": [
+        "Clients",
+        "any_replica",
+        "not_older",
+        "own_primary",
+        "replay_held",
+        "up_to_the_log",
+        "wait_for_news",
+    ],
+    "pghc.compat.lessons.sleeper": ["Sleeper", "hold_and_sleep"],
+    "pghc.compat.plumbing": ["sent"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
-    "pghc.lab": ["checks", "exercises"],
+    "pghc.lab": ["checks"],
     "pghc.lab.answers": ["or_model", "take_home"],
-    "pghc.lab.board": ["Board", "watch_chain"],
-    "pghc.lab.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
     "pghc.lab.database": ["Database"],
     "pghc.lab.lab": ["Lab"],
-    "pghc.lab.lessons": [
-        "SequencedWriter",
-        "judge",
-        "judge_pages",
-        "skip_what_waits",
-        "time_steps",
-    ],
     "pghc.lab.losses": ["OpenTransaction", "replicas_away"],
     "pghc.lab.plots": [
         "calls",
@@ -44,29 +52,20 @@ _NAMES = {
         "times_given",
     ],
     "pghc.lab.predictions": ["predict", "show_source"],
-    "pghc.lab.seats": ["STAMP", "Seats", "Tally"],
-    "pghc.lab.sessions": [
-        "Clients",
-        "any_replica",
-        "not_older",
-        "own_primary",
-        "replay_held",
-        "up_to_the_log",
-        "wait_for_news",
-    ],
-    "pghc.lab.sleeper": ["Sleeper", "hold_and_sleep"],
     "pghc.lab.timeline": ["Lag"],
-    "pghc.mutex": ["Mutex", "Register"],
-    "pghc.sequencer": ["Entry", "Sequencer"],
-    "pghc.store": ["Reader", "Store"],
+    "pghc.plumbing.entries": ["Entry"],
+    "pghc.plumbing.mutex": ["Mutex", "Register"],
+    "pghc.plumbing.reader": ["Reader"],
+    "pghc.plumbing.sequencer": ["Sequencer"],
+    "pghc.plumbing.store": ["Store"],
+    "pghc.plumbing.zookeeper": ["SESSION_SECONDS"],
     "pghc.verify.clocks": ["judged", "lamport", "links", "pasts", "vectors"],
     "pghc.verify.hashchain": ["verify_chain"],
     "pghc.verify.promises": ["ANSWERS", "decide"],
     "pghc.workload.latency": ["take_numbers"],
-    "pghc.writers": ["Base", "no_step", "open_writer", "sent", "writer_class"],
-    "pghc.writers.batched": ["Causal"],
+    "pghc.writers": ["Base", "may_have_happened", "no_step", "open_writer", "writer_class"],
+    "pghc.writers.causal": ["Causal"],
     "pghc.writers.numbered": ["Numbered"],
-    "pghc.zookeeper": ["SESSION_SECONDS"],
 }
 _MODULE_OF = {name: module for module, names in _NAMES.items() for name in names}
 
@@ -76,26 +75,39 @@ if TYPE_CHECKING:
     from pghc.chain import extend as extend
     from pghc.chain import link as link
     from pghc.chain import successor as successor
+    from pghc.compat.lessons import exercises as exercises
+    from pghc.compat.lessons.board import Board as Board
+    from pghc.compat.lessons.board import watch_chain as watch_chain
+    from pghc.compat.lessons.capstone import answered as answered
+    from pghc.compat.lessons.capstone import ordeal as ordeal
+    from pghc.compat.lessons.capstone import own_writer as own_writer
+    from pghc.compat.lessons.capstone import under_nemesis as under_nemesis
+    from pghc.compat.lessons.judging import SequencedWriter as SequencedWriter
+    from pghc.compat.lessons.judging import judge as judge
+    from pghc.compat.lessons.judging import judge_pages as judge_pages
+    from pghc.compat.lessons.judging import time_steps as time_steps
+    from pghc.compat.lessons.repair import skip_what_waits as skip_what_waits
+    from pghc.compat.lessons.seats import STAMP as STAMP
+    from pghc.compat.lessons.seats import Seats as Seats
+    from pghc.compat.lessons.seats import Tally as Tally
+    from pghc.compat.lessons.sessions import Clients as Clients
+    from pghc.compat.lessons.sessions import any_replica as any_replica
+    from pghc.compat.lessons.sessions import not_older as not_older
+    from pghc.compat.lessons.sessions import own_primary as own_primary
+    from pghc.compat.lessons.sessions import replay_held as replay_held
+    from pghc.compat.lessons.sessions import up_to_the_log as up_to_the_log
+    from pghc.compat.lessons.sessions import wait_for_news as wait_for_news
+    from pghc.compat.lessons.sleeper import Sleeper as Sleeper
+    from pghc.compat.lessons.sleeper import hold_and_sleep as hold_and_sleep
+    from pghc.compat.plumbing import sent as sent
     from pghc.errors import Conflict as Conflict
     from pghc.errors import Indefinite as Indefinite
     from pghc.errors import Unavailable as Unavailable
     from pghc.lab import checks as checks
-    from pghc.lab import exercises as exercises
     from pghc.lab.answers import or_model as or_model
     from pghc.lab.answers import take_home as take_home
-    from pghc.lab.board import Board as Board
-    from pghc.lab.board import watch_chain as watch_chain
-    from pghc.lab.capstone import answered as answered
-    from pghc.lab.capstone import ordeal as ordeal
-    from pghc.lab.capstone import own_writer as own_writer
-    from pghc.lab.capstone import under_nemesis as under_nemesis
     from pghc.lab.database import Database as Database
     from pghc.lab.lab import Lab as Lab
-    from pghc.lab.lessons import SequencedWriter as SequencedWriter
-    from pghc.lab.lessons import judge as judge
-    from pghc.lab.lessons import judge_pages as judge_pages
-    from pghc.lab.lessons import skip_what_waits as skip_what_waits
-    from pghc.lab.lessons import time_steps as time_steps
     from pghc.lab.losses import OpenTransaction as OpenTransaction
     from pghc.lab.losses import replicas_away as replicas_away
     from pghc.lab.plots import calls as calls
@@ -108,25 +120,14 @@ if TYPE_CHECKING:
     from pghc.lab.plots import times_given as times_given
     from pghc.lab.predictions import predict as predict
     from pghc.lab.predictions import show_source as show_source
-    from pghc.lab.seats import STAMP as STAMP
-    from pghc.lab.seats import Seats as Seats
-    from pghc.lab.seats import Tally as Tally
-    from pghc.lab.sessions import Clients as Clients
-    from pghc.lab.sessions import any_replica as any_replica
-    from pghc.lab.sessions import not_older as not_older
-    from pghc.lab.sessions import own_primary as own_primary
-    from pghc.lab.sessions import replay_held as replay_held
-    from pghc.lab.sessions import up_to_the_log as up_to_the_log
-    from pghc.lab.sessions import wait_for_news as wait_for_news
-    from pghc.lab.sleeper import Sleeper as Sleeper
-    from pghc.lab.sleeper import hold_and_sleep as hold_and_sleep
     from pghc.lab.timeline import Lag as Lag
-    from pghc.mutex import Mutex as Mutex
-    from pghc.mutex import Register as Register
-    from pghc.sequencer import Entry as Entry
-    from pghc.sequencer import Sequencer as Sequencer
-    from pghc.store import Reader as Reader
-    from pghc.store import Store as Store
+    from pghc.plumbing.entries import Entry as Entry
+    from pghc.plumbing.mutex import Mutex as Mutex
+    from pghc.plumbing.mutex import Register as Register
+    from pghc.plumbing.reader import Reader as Reader
+    from pghc.plumbing.sequencer import Sequencer as Sequencer
+    from pghc.plumbing.store import Store as Store
+    from pghc.plumbing.zookeeper import SESSION_SECONDS as SESSION_SECONDS
     from pghc.verify.clocks import judged as judged
     from pghc.verify.clocks import lamport as lamport
     from pghc.verify.clocks import links as links
@@ -137,13 +138,12 @@ if TYPE_CHECKING:
     from pghc.verify.promises import decide as decide
     from pghc.workload.latency import take_numbers as take_numbers
     from pghc.writers import Base as Base
+    from pghc.writers import may_have_happened as may_have_happened
     from pghc.writers import no_step as no_step
     from pghc.writers import open_writer as open_writer
-    from pghc.writers import sent as sent
     from pghc.writers import writer_class as writer_class
-    from pghc.writers.batched import Causal as Causal
+    from pghc.writers.causal import Causal as Causal
     from pghc.writers.numbered import Numbered as Numbered
-    from pghc.zookeeper import SESSION_SECONDS as SESSION_SECONDS
 else:  # hidden from mypy, which would otherwise accept every misspelt name
     __all__ = sorted(_MODULE_OF)
 

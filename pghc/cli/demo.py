@@ -19,14 +19,14 @@ from rich.text import Text
 
 from pghc.chain import Row
 from pghc.cli import interrupts, terminal
-from pghc.cli.advice import program
 from pghc.cli.terminal import colour, rows_table
 from pghc.cluster import Backend, default_directory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.surroundings import place
 from pghc.errors import BadInput
 from pghc.lab.database import Database
-from pghc.store import Primary
+from pghc.live.elsewhere import program
+from pghc.plumbing.reader import Primary
 from pghc.topology import View
 from pghc.verify.checker import Verdict
 from pghc.workload.latency import round_trips, take_numbers
@@ -279,7 +279,6 @@ def show(directory: Path | None, fast: bool) -> bool:
         raise BadInput(f"{chosen} exists, and the demo would delete it", "Choose another --dir.")
     interrupts.leaves("the demo's cluster is deleted")
     backend = Embedded(chosen, owner=True)
-    backend.archive = False
     return tell(backend, 0 if fast or not terminal.out.is_terminal else 1)
 
 

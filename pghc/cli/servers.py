@@ -6,14 +6,15 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from pghc.cli import interrupts, terminal
-from pghc.cluster import Backend, open_backend, replacing
+from pghc.cli import advice, interrupts, terminal
+from pghc.cluster import Backend, replacing
+from pghc.cluster.backends import open_backend
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
-from pghc.cluster.local.fetch import cache
+from pghc.cluster.surroundings import cache
 from pghc.cluster.topologies import load
 from pghc.errors import BadInput
-from pghc.workload.runs import own_place
+from pghc.workload.results import own_place
 
 
 def up(topology: Path | None, durable: bool | None, backend: str, directory: Path | None, json: bool) -> int:
@@ -34,12 +35,18 @@ def down(cluster: Backend, purge: bool) -> None:
         where = f"{before.backend} cluster in {before.directory}"
         said = f"The {where} is stopped." if before.running else f"No {where} was running."
     absent = purge and isinstance(cluster, Embedded) and not ClusterDirectory(cluster.directory).holds_cluster()
+    left = ClusterDirectory(cluster.directory).data_left_behind() if purge and isinstance(cluster, Embedded) else None
     with interrupts.held(), terminal.bar("stopping the cluster"):
         cluster.down(purge=purge)
     terminal.note(said)
     if purge:
         runs = own_place("runs")
         deleted = "There is no cluster to delete." if absent else "Its data is deleted."
+        if left:
+            deleted = (
+                f"Its settings are deleted, but not its data: the cluster was moved or copied here without {left}. "
+                "Delete that directory, unless the original of a copy still uses it."
+            )
         terminal.note(f"{deleted} Histories of runs are kept in {runs}, downloads in {cache()}.")
 
 
@@ -64,11 +71,11 @@ def put_status(cluster: Backend, json: bool) -> int:
             forked = "The chain is forked: regions hold different entries under one number."
             terminal.say(f"{forked} The next run begins a new chain.", style="yellow")
         if any(link.state != "open" for link in now.links):
-            terminal.say(terminal.aimed("Not every link is open. `pghc up` restores the links."), style="yellow")
+            terminal.say(advice.aimed("Not every link is open. `pghc up` restores the links."), style="yellow")
         if now.silent_gateways or not all(node.accessible for node in now.nodes):
-            terminal.say(f"Not everything answers. {terminal.aimed(now.remedy)}", style="yellow")
+            terminal.say(f"Not everything answers. {advice.aimed(now.remedy)}", style="yellow")
     else:
-        terminal.say(terminal.aimed(f"No {now.backend} cluster runs in {now.directory}. `pghc up` starts one."))
+        terminal.say(advice.aimed(f"No {now.backend} cluster runs in {now.directory}. `pghc up` starts one."))
     return 0 if now.healthy else 1 if now.running else 2
 
 
@@ -107,4 +114,4 @@ def hurt(fault: AbstractContextManager[None], seconds: float, what: str) -> None
 
 def lose(cluster: Backend, name: str) -> None:
     replacing(cluster).lose(name)
-    terminal.say(terminal.aimed(f"{name} is lost, with its data. `pghc status` shows what to do."))
+    terminal.say(advice.aimed(f"{name} is lost, with its data. `pghc status` shows what to do."))

@@ -30,10 +30,10 @@ from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.lab import tracing
 from pghc.lab.writes import Message
-from pghc.store import complete
+from pghc.plumbing.zookeeper import create_if_missing
+from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.zookeeper import connect as connect_to_zookeeper
 from pghc.topology import Pair, View
-from pghc.zookeeper import connect as connect_to_zookeeper
-from pghc.zookeeper import create_if_missing
 
 __all__ = ["Arrival", "Database", "Difference"]
 
@@ -102,7 +102,7 @@ class Database:
             raise BadInput(
                 f"{node} is not a Postgres server", f"Use a region, or a server such as {view.primary(region)}."
             )
-        return complete(view.conninfo(node) | {"dbname": self.name})
+        return libpq_options(view.conninfo(node) | {"dbname": self.name})
 
     def zookeeper(self, region: str) -> KazooClient:
         """A started kazoo client in ``region``, which the database keeps. Its "/" is this database's own folder."""

@@ -28,7 +28,8 @@ from IPython.display import Pretty, display
 from kazoo.client import KazooClient
 
 from pghc.chain import Row
-from pghc.cluster import Backend, CanPartition, CanReplace, open_backend, replacing
+from pghc.cluster import Backend, CanPartition, CanReplace, replacing
+from pghc.cluster.backends import open_backend
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.errors import NotRunning, PghcError, Unavailable
@@ -37,7 +38,8 @@ from pghc.lab import election, losses, timeline
 from pghc.lab.database import Database
 from pghc.lab.race import Race, race
 from pghc.lab.writes import Message
-from pghc.store import Primary, Reader
+from pghc.plumbing.reader import Primary, Reader
+from pghc.plumbing.zookeeper import SESSION_SECONDS, connect
 from pghc.topology import Topology, View
 from pghc.verify.audit import audit, audit_regions
 from pghc.verify.checker import Verdict
@@ -47,7 +49,6 @@ from pghc.workload.latency import round_trips
 from pghc.workload.lease import Lease
 from pghc.workload.runs import Run
 from pghc.writers import Writer, open_writer, short_name, writer_class
-from pghc.zookeeper import SESSION_SECONDS, connect
 
 if TYPE_CHECKING:  # a lesson's first cell needs no figures, and they take half the time of all imports
     from pghc.lab.figures import Figures

@@ -16,22 +16,21 @@ from typing import Any, Unpack
 
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError
-from pghc.plumbing.batching import IN_FLIGHT
+from pghc.plumbing.queue import MAX_IN_FLIGHT
 from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.verify.merge import merge
 from pghc.workload.chains import Settled, begin_chain, catch_up
 from pghc.workload.clients import Job, Settings
-from pghc.workload.crew import Crew as Crew
-from pghc.workload.ends import complete_log, record_end
-from pghc.workload.ends import record_inheritance as record_inheritance
+from pghc.workload.crew import Crew
+from pghc.workload.ends import complete_log, record_end, record_inheritance
 from pghc.workload.lease import ELECTION, Lease
 from pghc.workload.processes import ClientProcesses
-from pghc.workload.results import Run as Run
-from pghc.workload.results import new_history as new_history
-from pghc.workload.results import own_place as own_place
+from pghc.workload.results import Run, new_history
 from pghc.workload.threads import ClientThreads
 from pghc.writers import Writer, check_name, writer_class
+
+__all__ = ["Crew", "Progress", "Run", "assign", "run"]
 
 Progress = Callable[[float, int, int], None]  # seconds so far, appends acknowledged, appends that failed
 
@@ -112,8 +111,8 @@ def _check(plan: Settings, patience: float, *, own: bool) -> None:
             f"clients={clients}, seconds={seconds:g}, reads={reads:g}, timeout={timeout:g}",
             "Use 1 to 1,000 clients per region, more than 0 seconds, and 0 to 100 reads per append.",
         )
-    if not 0 <= plan["in_flight"] <= IN_FLIGHT or (own and plan["in_flight"]):
-        raise BadInput(f"{plan['in_flight']} appends in flight", f"Use 1 to {IN_FLIGHT}, with a writer of the lab.")
+    if not 0 <= plan["in_flight"] <= MAX_IN_FLIGHT or (own and plan["in_flight"]):
+        raise BadInput(f"{plan['in_flight']} appends in flight", f"Use 1 to {MAX_IN_FLIGHT}, with a writer of the lab.")
     if not 0 < patience <= 86_400:
         raise BadInput(f"patience={patience!r}", "Use more than 0 seconds, and at most a day.")
 

@@ -26,15 +26,18 @@ from waiting import eventually, until
 from pghc.chain import Row, link
 from pghc.cli.commands import main
 from pghc.cluster.local.embedded import Embedded
+from pghc.compat.lessons.judging import judge
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
-from pghc.lab.lessons import judge
-from pghc.sequencer import Entry, Sequencer
-from pghc.store import Reader, Store
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.sequencer import Sequencer
+from pghc.plumbing.store import Store
 from pghc.verify.history import Recorder
 from pghc.workload import chains, runs
 from pghc.workload.ends import ENDS
 from pghc.workload.lease import Lease
+from pghc.workload.results import own_place
 from pghc.writers import new_request_id, open_writer
 
 VALID, INVALID, UNKNOWN = 0, 1, 2
@@ -141,7 +144,7 @@ def test_down_says_whether_a_cluster_was_running_and_what_purge_leaves(nowhere: 
     done = nowhere.run("down")
     assert (done.returncode, done.stdout) == (0, "")
     assert "No embedded cluster" in done.stderr
-    assert f"Histories of runs are kept in {runs.own_place('runs')}" in nowhere.run("down", "--purge").stderr
+    assert f"Histories of runs are kept in {own_place('runs')}" in nowhere.run("down", "--purge").stderr
 
 
 # The chain

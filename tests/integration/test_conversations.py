@@ -1,9 +1,10 @@
-"""Recorded conversations, as lesson 13 has them."""
+"""Recorded conversations, as the released lesson 13-promises has them."""
 
 from clusters import begun
 
 from pghc import Clients, not_older
-from pghc.sequencer import Entry, Sequencer
+from pghc.plumbing.entries import Entry
+from pghc.plumbing.sequencer import Sequencer
 from pghc.writers import new_request_id, open_writer
 
 

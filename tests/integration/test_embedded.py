@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from dataclasses import replace
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -27,14 +26,16 @@ import pytest
 from clusters import begun
 from waiting import Stalls, eventually, until
 
-from pghc.cluster import BACKENDS, NodeStatus, default_directory, open_backend, probes
-from pghc.cluster.local import deployment, fetch, prepared
+from pghc.cluster import NodeStatus, default_directory, probes
+from pghc.cluster.backends import BACKENDS, open_backend
+from pghc.cluster.local import ports
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
+from pghc.cluster.topologies import parse
 from pghc.errors import BadInput, ClusterError, NotRunning
-from pghc.store import Reader
-from pghc.topology import Topology, parse
-from pghc.zookeeper import connect
+from pghc.plumbing.reader import Reader
+from pghc.plumbing.zookeeper import connect
+from pghc.topology import Topology
 
 ROOT = os.geteuid() == 0
 T = TypeVar("T")
@@ -343,12 +344,12 @@ def test_no_other_cluster_takes_the_port_of_a_server_that_is_down(shared: Embedd
     assert port
     shared.kill("r1-replica-1")
     try:
-        assert deployment.is_free(port), "its own server may listen there"
-        assert not deployment.is_free(port, also_reserved=False)
+        assert ports.is_free(port), "its own server may listen there"
+        assert not ports.is_free(port, also_reserved=False)
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(deployment, "PORTS", range(port, port + 1))
+            patch.setattr(ports, "PORTS", range(port, port + 1))
             with pytest.raises(ClusterError, match=r"no .* free ports"):
-                deployment.choose_ports(shared.topology.nodes)
+                ports.choose_ports(shared.topology.nodes)
     finally:
         shared.up()
 
@@ -481,7 +482,7 @@ def starter(directory: Path, *, owner: bool, then: str) -> subprocess.Popen[str]
         import sys, time
         from pathlib import Path
         from pghc.cluster.local.embedded import Embedded
-        from pghc.topology import parse
+        from pghc.cluster.topologies import parse
         places = [dict(name=name, latitude=0, longitude=0, replicas=0) for name in ("r1", "r2")]
         topology = parse(dict(regions=places, delays_ms={{"r1 r2": 5}}))
         backend = Embedded(Path({str(directory)!r}), topology, owner={owner})
@@ -544,10 +545,10 @@ def test_a_first_start_that_was_killed_half_way_leaves_nothing(
 ) -> None:
     held = """
         import asyncio
-        from pghc.cluster.local.deployment import Deployment
+        from pghc.cluster.local.creation import Creation
         async def wait(_):
             await asyncio.Event().wait()
-        Deployment.make_mesh = wait
+        Creation.make_mesh = wait
     """
     patch_supervisor(tmp_path, monkeypatch, held)  # it would else be up if this process stood still for a moment
     with starter(directory, owner=False, then="pass") as process:
@@ -571,32 +572,10 @@ def test_links_have_their_delays_after_a_restart(stopped: Path) -> None:
 
 
 def test_links_get_their_delays_if_the_starter_dies_while_it_repairs(stopped: Path) -> None:
-    program = """import os, sys; from pghc.cluster.local.embedded import Embedded, replacement
-replacement.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
+    program = """import os, sys; from pghc.cluster.local.embedded import Embedded, restoring
+restoring.restore = lambda *_: os._exit(9); Embedded(sys.argv[1]).up()"""
     assert subprocess.run([sys.executable, "-c", program, stopped], timeout=200, check=False).returncode == 9
     until("the links have their delays", lambda: has_its_delays(Embedded(stopped)))
-
-
-def test_a_cluster_does_without_damaged_files_in_the_cache(
-    directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    classes = tmp_path / "classes.jsa"
-    classes.write_text("damage")
-    tools = replace(fetch.find_tools(print), cache=tmp_path, classes=classes)  # as if damaged after the check
-    monkeypatch.setattr(fetch, "find_tools", lambda *_, **__: tools)
-    backend = Embedded(directory, small(), owner=True)
-    backend.up()
-    backend.down(purge=True)
-    [kept] = tmp_path.glob("data-*.tar")
-    with open(kept, "rb+") as file:
-        file.seek(kept.stat().st_size // 2)
-        file.write(b"damage")
-    backend.up()
-    assert backend.status().healthy
-    assert prepared.is_whole(kept), "the next cluster has it again"
-    backend.kill("r1-zookeeper")
-    backend.start("r1-zookeeper")
-    assert str(classes) not in " ".join(psutil.Process(node(backend, "r1-zookeeper").pid).cmdline())
 
 
 def test_a_cluster_outlives_its_starter_and_leaves_nothing_when_its_supervisor_is_killed(stopped: Path) -> None:
@@ -674,15 +653,15 @@ def test_a_port_that_is_taken_after_its_choice_is_replaced(
         thief.listen()
         port = thief.getsockname()[1]
         forced = f"""
-            from pghc.cluster.local import deployment
-            choose, free = deployment.choose_ports, deployment.is_free
+            from pghc.cluster.local import deployment, ports
+            choose, free = ports.choose_ports, ports.is_free
             def choose_once(nodes):
                 deployment.choose_ports = choose
                 chosen = choose(nodes)
                 chosen["{name}"]["{service}"] = {port}
                 return chosen
             deployment.choose_ports = choose_once
-            deployment.is_free = lambda port, **options: free(port, **options) or {not seen} and port == {port}
+            ports.is_free = lambda port, **options: free(port, **options) or {not seen} and port == {port}
         """
         patch_supervisor(tmp_path, monkeypatch, forced)
         backend, progress = Embedded(stopped), list[str]()

@@ -22,13 +22,14 @@ from test_told_once import a_writer
 from waiting import until
 
 from pghc.chain import Row, extend
+from pghc.cluster.topologies import load
 from pghc.errors import BadInput, Indefinite, PghcError, Unavailable
 from pghc.faults import trials
 from pghc.faults.injection import Faults
 from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import Event
-from pghc.plumbing.batching import Sharing
-from pghc.topology import Credentials, View, load
+from pghc.plumbing.queue import Queued
+from pghc.topology import Credentials, View
 from pghc.verify import history
 from pghc.verify.checker import check
 from pghc.verify.history import Recorder
@@ -149,7 +150,7 @@ class Slow(Recorder):
 
 
 def pipeline_on(
-    writer: Sharing,
+    writer: Queued,
     path: Path,
     appends: int,
     during: Callable[[], object] = lambda: None,
@@ -169,7 +170,7 @@ def pipeline_on(
     return clients
 
 
-def then(writer: Sharing, do: Callable[[Sequence[str]], object]) -> None:
+def then(writer: Queued, do: Callable[[Sequence[str]], object]) -> None:
     """From now on do this as soon as the writer has been given some requests."""
     submit = writer.submit_many
 
@@ -284,7 +285,7 @@ def test_a_region_has_moved_also_by_what_came_before_its_turn_and_of_a_silent_on
     stood: chains.State = (7, 7, "7", None, 0)
     now = {"us-east": stood, "eu-west": state}
     reader = SimpleNamespace(close=lambda: None)
-    monkeypatch.setattr(chains, "_Region", lambda view: SimpleNamespace(reader=reader, look=lambda: now[view.region]))
+    monkeypatch.setattr(chains, "_Watched", lambda view: SimpleNamespace(reader=reader, look=lambda: now[view.region]))
     assert not chains.have_moved(VIEWS, chains.Settled(0, {}, (stood, None))), "of which nothing had been made anyway"
     assert chains.have_moved(VIEWS, chains.Settled(0, {}, (stood, stood)))
 
@@ -319,7 +320,7 @@ def caught_up(monkeypatch: pytest.MonkeyPatch, *scripts: Callable[[int], int | N
         def holds(self, _zk_id: int) -> list[Row]:
             return []
 
-    monkeypatch.setattr(chains, "_Region", Stands)
+    monkeypatch.setattr(chains, "_Watched", Stands)
     monkeypatch.setattr(chains, "time", SimpleNamespace(monotonic=lambda: clock[0], sleep=sleep))
     settled = chains.catch_up(VIEWS[: len(scripts)], limit=0.3, still=10, by_log=True)
     return clock[0], settled
@@ -348,7 +349,7 @@ def test_one_that_does_not_is_waited_for_so_long_and_no_longer(
     assert settled.behind
 
 
-def take(writer: Sharing, count: int) -> list[str]:
+def take(writer: Queued, count: int) -> list[str]:
     taken: list[str] = []
     while len(taken) < count:
         taken += writer.mark_sent(writer.next_batch(0.1))
@@ -405,7 +406,7 @@ def test_who_takes_the_place_of_a_killed_client_is_told_that_the_run_has_ended(m
 
 def test_so_many_old_histories_are_kept_and_no_more(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs.tempfile, "gettempdir", lambda: str(tmp_path))
-    made = [runs.new_history() for _ in range(results.HISTORIES + 5)]
+    made = [results.new_history() for _ in range(results.HISTORIES + 5)]
     kept = [path for path in made if path.exists()]
     assert len(kept) == results.HISTORIES
     assert made[-1] in kept

@@ -23,7 +23,8 @@ from scripted import has_bash_5
 from waiting import eventually
 
 from pghc.cli import interrupts, servers, terminal
-from pghc.cluster import Status, open_backend
+from pghc.cluster import Status
+from pghc.cluster.backends import open_backend
 from pghc.cluster.kubernetes import causes, clusters, programs
 from pghc.cluster.kubernetes import kind as backend
 from pghc.cluster.kubernetes import status as looking
@@ -34,8 +35,9 @@ from pghc.cluster.kubernetes.once import new_passwords
 from pghc.cluster.kubernetes.programs import ENGINE, MEANT, environment
 from pghc.cluster.losses import FORMER, GONE
 from pghc.cluster.probes import probe
+from pghc.cluster.topologies import load
 from pghc.errors import ClusterError
-from pghc.topology import Address, View, load
+from pghc.topology import Address, View
 
 SURROUNDINGS = Path(__file__).parents[2] / "cluster/surroundings.sh"
 NO_ENGINE = "the container engine did not answer in time"

@@ -19,12 +19,13 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pghc import errors
-from pghc import topology as topologies
-from pghc.cluster import NodeStatus, Progress, Status, changes, losses, replacement, surroundings
-from pghc.cluster.local import fetch, migration, processes
+from pghc.cluster import NodeStatus, Progress, Status, changes, losses, surroundings, topologies
+from pghc.cluster.failover import copies, promotion, restoring
+from pghc.cluster.local import migration, processes
 from pghc.cluster.local.deployment import nodes_to_run
 from pghc.cluster.local.directory import Cluster, ClusterDirectory
 from pghc.cluster.local.launch import launch
+from pghc.cluster.local.tools import find_tools
 from pghc.cluster.mesh import is_forked
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkState, LinkStatus
@@ -61,7 +62,7 @@ class Embedded:
 
     name = "embedded"
 
-    #: Whether a first start takes some seconds longer to make the archive of classes that speeds up all later ones.
+    #: Has no effect; released programs may set it.
     archive = True
 
     def __init__(
@@ -129,12 +130,12 @@ class Embedded:
                         self._ask("repaired")
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
-            self.news += migration.carry(older, views, fetch.find_tools(progress), progress)
+            self.news += migration.carry(older, views, find_tools(progress), progress)
 
     def _repair(self, progress: Progress) -> None:
         changed = self._changed_by_hand()
         if not any(each.schema for each in changed):
-            replacement.restore(self, progress)
+            restoring.restore(self, progress)
             changed = self._changed_by_hand() if changed and not self.lacking() else []  # or by a fail-over
         self.news = [f"{each}. {changes.REMEDY}" for each in changed]
         if any(each.schema for each in changed):  # replicas and API nodes may depend on what is missing
@@ -250,7 +251,7 @@ class Embedded:
     def _rejoin(self, node: str) -> None:
         if node in (self.view(region).primary() for region in self.topology.names):
             with suppress(PghcError):  # the server is back; the next `up` repairs the rest
-                replacement.rejoin(self)
+                restoring.rejoin(self)
 
     # CanReplace, and what `pghc.cluster.failover` needs for it
 
@@ -260,10 +261,10 @@ class Embedded:
             self._ask("lose", node=node)
 
     def promote(self, region: str, to: str | None = None, progress: Progress = quiet) -> str:
-        return replacement.promote(self, region, to, progress)
+        return promotion.promote(self, region, to, progress)
 
     def rebuild(self, name: str, progress: Progress = quiet) -> None:
-        replacement.rebuild(self, name, progress)
+        copies.rebuild(self, name, progress)
 
     def lacking(self) -> dict[str, str]:
         lacking: dict[str, str] = self._ask("lacking")
@@ -303,7 +304,7 @@ class Embedded:
         surroundings.check_limits()
         self._files.check_machine()
         self._files.check()
-        tools = fetch.find_tools(progress, archive=self.archive)
+        tools = find_tools(progress, data_version=self._files.data_version())
         if self._files.in_use():  # servers are stopping, or a purge would delete the files written below
             progress("waiting until the earlier servers have ended")
             deadline = time.monotonic() + ANSWER

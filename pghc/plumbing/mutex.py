@@ -1,0 +1,190 @@
+"""A distributed lock, by kazoo's recipe, and a register with compare-and-set."""
+
+from __future__ import annotations
+
+import json
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, Self
+
+from kazoo import exceptions as zk
+from kazoo.recipe.lock import Lock
+
+from pghc.errors import Indefinite, Unavailable
+from pghc.plumbing.zookeeper import LOST, Client, connect, create_if_missing
+from pghc.topology import View
+
+__all__ = ["Mutex", "Register"]
+
+#: How long a client tries to withdraw an attempt on the lock.
+WITHDRAW_SECONDS = 60.0
+#: The outcome of an attempt on the lock that its caller has given up.
+GIVEN_UP = False, None
+
+
+class Mutex:
+    """A lock that only one client in all regions can hold (kazoo's), and the last number that was claimed under it.
+
+    A holder whose session ends loses the lock without noticing it. `claim` detects that.
+    """
+
+    def __init__(self, view: View, name: str, *, timeout: float = 10.0) -> None:
+        self.region = view.region
+        self.timeout = timeout
+        self._path = f"/pghc/mutex/{name}"
+        self._number = f"{self._path}-number"
+        self.client = connect(view, timeout=timeout)
+        try:
+            self.client.ensure_path(self._path)
+            create_if_missing(self.client, self._number, b"0 0", timeout)
+        except LOST as error:
+            self.close()
+            raise Unavailable(f"{self.region}: open the lock: connection lost, nothing was written") from error
+
+    def close(self) -> None:
+        self.client.end()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @contextmanager
+    def hold(self, timeout: float) -> Iterator[None]:
+        """Hold the lock during the block. Raises `Unavailable` if that is impossible within ``timeout`` seconds."""
+        lock = self.client.Lock(self._path, self.region)
+        held, lost = _acquire(lock, timeout)
+        if not held:
+            raise Unavailable(
+                f"{self.region}: could not get the lock within {timeout:g} s, nothing was written",
+                "If its holder has died, its session will end by itself. Try again",
+            ) from lost
+        try:
+            yield
+        finally:  # in a thread, as kazoo's wait has no time-out; at worst the session's end releases it
+            release = threading.Thread(target=_release, args=(lock,), daemon=True)
+            release.start()
+            release.join(timeout / 20)
+
+    def read(self, chain: int, timeout: float | None = None) -> tuple[int, int]:
+        """The last number claimed in ``chain`` (0 if none), and the version for the next claim. For the lock's holder.
+
+        No `sync` is needed: this server has seen the previous holder leave, and so also its claims before that.
+        """
+        try:
+            data, stat = self.client.get_async(self._number).get(timeout=timeout or self.timeout)
+        except LOST as error:
+            raise Unavailable(f"{self.region}: read the last number: connection lost, nothing was written") from error
+        of, number = map(int, data.split())
+        return number if of == chain else 0, stat.version
+
+    def claim(self, chain: int, number: int, version: int, timeout: float | None = None) -> bool:
+        """Claim ``number`` of ``chain``. False if another client has claimed since `read`. Raises `Indefinite`."""
+        try:
+            answer = self.client.set_async(self._number, f"{chain} {number}".encode(), version)
+            answer.get(timeout=timeout or self.timeout)
+        except zk.BadVersionError:
+            return False
+        except LOST as error:
+            raise Indefinite(f"{self.region}: claim number {number}: no answer; it may have been claimed") from error
+        return True
+
+
+class Register:
+    """A value that all regions share, changed by compare-and-set: a node of ZooKeeper, whose version counts changes.
+
+    ``client``: of ZooKeeper. ``name``: of the register. The value can be anything that fits into JSON, and is None
+    before the first change. The version from `read` is a fencing token (Burrows, 2006; Kleppmann, 2016): a client with
+    an old version cannot change the value. Raises `Unavailable`.
+    """
+
+    def __init__(self, client: Client, name: str, *, timeout: float = 10.0) -> None:
+        self.client = client
+        self.timeout = timeout
+        self._path = f"/pghc/registers/{name}"
+        try:
+            create_if_missing(client, self._path, b"null", timeout, makepath=True)
+        except LOST as error:
+            raise Unavailable(f"make the register {name!r}: connection lost, nothing was written") from error
+
+    def read(self, timeout: float | None = None) -> tuple[Any, int]:
+        """The value and its version on this region's server. They may be outdated, which `write` detects.
+
+        Raises `Unavailable` if there is no answer within ``timeout`` seconds.
+        """
+        try:
+            data, stat = self.client.get_async(self._path).get(timeout=self.timeout if timeout is None else timeout)
+        except LOST as error:
+            raise Unavailable(f"read {self._path}: no answer, nothing was written") from error
+        return json.loads(data), stat.version
+
+    def write(self, value: object, version: int, timeout: float | None = None) -> bool:
+        """Change the value if its version is still ``version``. Returns False, and changes nothing, if it is not.
+
+        Raises `Indefinite` if there is no answer within ``timeout`` seconds.
+        """
+        data = json.dumps(value).encode()
+        try:
+            answer = self.client.set_async(self._path, data, version)
+            answer.get(timeout=self.timeout if timeout is None else timeout)
+        except zk.BadVersionError:
+            return False
+        except LOST as error:
+            raise Indefinite(f"change {self._path}: no answer; it may have been changed") from error
+        return True
+
+
+def _acquire(lock: Lock, timeout: float) -> tuple[bool, Exception | None]:
+    """Whether the lock was acquired in time. kazoo's own time-out does not cover a server that is silent."""
+    outcome: dict[str, tuple[bool, Exception | None]] = {}  # set once: by the attempt, or by giving up
+    known = threading.Event()
+
+    def acquire() -> None:
+        had = False
+        lost: Exception | None = None
+        try:
+            had = bool(lock.acquire(timeout=timeout))  # False: it was cancelled
+        except (zk.LockTimeout, zk.CancelledError, *LOST) as error:  # cancelled: below
+            lost = error
+        in_time = outcome.setdefault("is", (had, lost)) is not GIVEN_UP
+        known.set()
+        if not had:
+            _withdraw(lock)
+        elif not in_time:
+            _release(lock)
+
+    threading.Thread(target=acquire, daemon=True).start()
+    known.wait(timeout)
+    if (found := outcome.setdefault("is", GIVEN_UP)) is GIVEN_UP:
+        lock.cancel()
+    return found
+
+
+def _release(lock: Lock) -> None:
+    try:
+        lock.release()
+    except LOST:
+        _withdraw(lock)
+
+
+def _withdraw(lock: Lock) -> None:
+    """Delete the node that an attempt has left. As long as this session lives, all other clients would wait for it.
+
+    kazoo tries only once, and fails if the reply to the node's creation was lost with the connection.
+    """
+    end = time.monotonic() + WITHDRAW_SECONDS
+    while time.monotonic() < end:
+        try:
+            lock.client.sync(lock.path)
+            for child in lock.client.get_children(lock.path):
+                if child.startswith(lock.prefix):
+                    lock.client.delete(f"{lock.path}/{child}")
+        except (zk.NoNodeError, zk.ConnectionClosedError, zk.SessionExpiredError):  # gone with its session
+            return
+        except LOST:
+            time.sleep(0.1)
+        else:
+            return
