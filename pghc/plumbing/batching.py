@@ -32,7 +32,7 @@ AHEAD_ENTRIES = 64
 
 
 class GroupCommit(Queued, ABC):
-    """A writer that writes one log entry per call of `write`. A subclass connects, and then calls `_start`."""
+    """Writes one log entry per call of `write`. A subclass connects, and then calls `_start`."""
 
     entries_in_flight = ENTRIES_IN_FLIGHT  # one thread for each
 

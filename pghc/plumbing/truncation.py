@@ -1,4 +1,4 @@
-"""What keeps the log small: the regions' reports, the deletion of old segments, and the log's size in ZooKeeper.
+"""Keeping the log small: the regions' reports, the deletion of old segments, and the log's size in ZooKeeper.
 
 ::
 
