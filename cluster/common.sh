@@ -4,7 +4,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=${here%/*}
-built=$PGHC_CACHE/node-image/bin # kind and kubectl, if they were built here
+built=$PGHC_CACHE/node-image/bin # kind and kubectl, if up.sh has fetched them
 PATH=$PATH:$built
 
 user=$(id -un | tr '[:upper:]_.' '[:lower:]--' | tr -cd 'a-z0-9-')
@@ -98,5 +98,5 @@ need_docker() {
 }
 declare -A download=([kind]=https://kind.sigs.k8s.io/docs/user/quick-start/#installation [kubectl]=https://kubernetes.io/docs/tasks/tools/)
 need_program() { # need_program kind|kubectl
-  command -v "$1" >/dev/null || fail "$1 is not installed" "Get it: ${download[$1]}" "With Go 1.26 or later, cluster/up.sh builds it."
+  command -v "$1" >/dev/null || fail "$1 is not installed" "Get it: ${download[$1]}" "Or run cluster/up.sh, which fetches it from conda-forge."
 }

@@ -11,7 +11,7 @@ docker info >/dev/null 2>&1 || started=yes
   exit 77
 }
 . "$(dirname "$0")/common.sh"
-PATH=$built:$PATH # a kubectl that was built here has the cluster's version
+PATH=$built:$PATH # a kubectl that up.sh has fetched has the cluster's version
 export PGHC_KIND=$name-test # never the user's own cluster, because this one is removed at the end
 end() {
   "$here/down.sh" --name "$PGHC_KIND" || true

@@ -31,7 +31,8 @@ use_cluster
 # 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names. Older images limit the processor and memory of
 # kindnet, which then delays connections under our NetworkPolicies
 stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
-source=kindest/node:v1.34.4-source
+# What node-image/build.sh makes, and what it made while it compiled Kubernetes
+own_images=(kindest/node:v1.34.3-debian kindest/node:v1.34.4-source)
 
 # At the end of a failed or interrupted start: print the servers that are not ready, Kubernetes' warnings, and the ends of logs
 explain() {
@@ -130,7 +131,7 @@ room() { # before a cluster is made: memory, disk and inotify
 
 choose_node_image() {
   [ ! "$node_image" ] || return 0
-  for node_image in $stock $source; do
+  for node_image in $stock "${own_images[@]}"; do
     if docker image inspect "$node_image" >/dev/null 2>&1; then return; fi
   done
   step "fetching the node image ${stock%@*}"
@@ -152,7 +153,7 @@ build_node_image() { # build_node_image CODE MESSAGE: of the failed pull. A buil
   command -v apt-get >/dev/null || fail "$what" "${remedies[@]}"
   command -v go >/dev/null || fail "$what" "${remedies[@]}" "With Go 1.26 or later (https://go.dev/dl), cluster/up.sh builds a node image."
   [ "$(id -u)" = 0 ] || fail "$what" "${remedies[@]}" "Or build one, once: sudo --preserve-env=HOME,PGHC_CACHE cluster/node-image/build.sh"
-  step "no registry answers (${2:0:120}): building the node image. This takes 10 to 30 minutes, once"
+  step "no registry answers (${2:0:120}): building the node image. This takes about 10 minutes, once"
   run timeout 7200 "$here/node-image/build.sh" > "$work/built" || exit 2
   node_image=$(cat "$work/built")
 }
@@ -160,13 +161,10 @@ build_node_image() { # build_node_image CODE MESSAGE: of the failed pull. A buil
 get_programs() {
   local program
   for program in kind kubectl; do
-    if ! command -v $program >/dev/null && command -v go >/dev/null; then
-      step "$program is not installed: building it with Go. This takes some minutes, once"
-      run timeout 3600 "$here/node-image/build.sh" --programs $program 2>&1 ||
-        fail "$program is not installed, and Go could not build it" "Go's messages are in $PGHC_CACHE/node-image/compile.log. It must be Go 1.26 or later." \
-          "Or install $program: ${download[$program]}"
-    fi
-    need_program $program
+    ! command -v $program >/dev/null || continue
+    step "$program is not installed: fetching it from conda-forge"
+    run timeout 3600 "$here/node-image/build.sh" --programs $program 2>&1 ||
+      fail "$program is not installed, and could not be fetched" "The reason is in the lines above. Or install it: ${download[$program]}"
   done
 }
 
@@ -190,23 +188,17 @@ create() {
   build_images
   if ! exists && bounded 20 docker network inspect "$name" >/dev/null 2>&1; then touch "$work/borrowed-network"; fi
   pghc config "$work/topology.json" --name "$name" > "$work/kind.yaml"
-  : > "$work/kind.log"
   made=new
   step "creating the cluster $name: a control plane, and a node for each of ${names[*]}"
   echo > "$work/making"
-  background create_by_kind > "$work/kind.log" 2>&1
-  local kind=${jobs[-1]}
-  background load_meanwhile
-  wait "$kind" || {
+  run create_by_kind > "$work/kind.log" 2>&1 || {
     grep -E '✗|ERROR|rror:' "$work/kind.log" | cut -c 1-300 >&2
     fail "kind could not make the cluster; its whole log is $work/kind.log" "$(case $(cat "$work/kind.log") in
       *already\ allocated* | *address\ already\ in\ use*) echo "Another program has just taken a port: run it again." ;;
       *) echo "Its last lines are above. To inspect the unfinished cluster, run it again with --keep." ;; esac)"
   }
   rm "$work/making" # every node has joined
-  echo "the cluster is made" >> "$work/kind.log"
-  wait "${jobs[-1]}" || exit 2
-  jobs=()
+  run load || exit 2
 }
 
 create_by_kind() { # records its process first: if this script is killed, the next one has to end it
@@ -214,15 +206,6 @@ create_by_kind() { # records its process first: if this script is killed, the ne
   echo "$BASHPID" > "$work/making"
   kill -0 $$ || exit 2
   exec timeout 900 kind create cluster --name "$name" --config "$work/kind.yaml" --image "$node_image" --kubeconfig "$work/kubeconfig"
-}
-
-load_meanwhile() { # load images while Kubernetes starts. By then kind has configured the nodes' containerd
-  trap - EXIT ERR
-  until grep -qE 'Starting control-plane|the cluster is made' "$work/kind.log"; do
-    kill -0 $$ && making || exit 2
-    sleep 0.3
-  done
-  load
 }
 
 begin() { # an existing cluster, whose nodes run or were stopped by a reboot, by docker or by a fault
@@ -269,6 +252,7 @@ images_of() { # images_of NODE: tries again, because its container runtime may b
 }
 
 load() { # load the images into the nodes that do not have them
+  trap - EXIT ERR
   local workers missing=() node
   mapfile -t workers < <(nodes | grep -v control-plane | sort)
   for node in "${workers[@]}"; do

@@ -93,7 +93,8 @@ class Machine:
     @property
     def environment(self) -> dict[str, str]:
         directories = dict.fromkeys(("HOME", "PGHC_CACHE", "PGHC_ENGINE"), str(self.cache))
-        return {"PATH": str(self.programs)} | directories | self.variables
+        offline = {"PGHC_CONDA_CHANNEL": (self.cache / "no-channel").as_uri()}
+        return {"PATH": str(self.programs)} | offline | directories | self.variables
 
 
 #: An engine with no cluster in it, and with the stock node image.

@@ -21,12 +21,12 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import IO
+from typing import IO, NamedTuple
 
 from pghc.cluster import surroundings
 from pghc.errors import ClusterError
 
-__all__ = ["NotFetched", "folder", "install"]
+__all__ = ["Container", "NotFetched", "folder", "install"]
 
 #: The address of a mirror of conda-forge.
 CHANNEL_VARIABLE = "PGHC_CONDA_CHANNEL"
@@ -49,25 +49,36 @@ class NotFetched(ClusterError):
     """conda-forge cannot be reached, or lacks a package for this system."""
 
 
-def folder(name: str, specs: Sequence[str]) -> Path:
+class Container(NamedTuple):
+    """The Linux container into which programs will be copied: conda's name of its platform, and their folder there."""
+
+    platform: str
+    folder: str
+
+
+def folder(name: str, specs: Sequence[str], container: Container | None = None) -> Path:
     """Where `install` puts these packages. The folder exists only if they are complete."""
-    wanted = " ".join([sys.platform, platform.machine(), *sorted(specs)])  # machines may share a home
+    system = container or (sys.platform, platform.machine())  # machines may share a home
+    wanted = " ".join([*system, *sorted(specs)])
     digest = hashlib.sha256(wanted.encode()).hexdigest()
     return surroundings.cache() / "conda" / f"{name.lower()}-{digest[:8]}"
 
 
-def install(name: str, specs: Sequence[str], progress: Callable[[str], None]) -> Path:
+def install(
+    name: str, specs: Sequence[str], progress: Callable[[str], None], container: Container | None = None
+) -> Path:
     """The directory of the programs of ``specs``, such as "postgresql=18". Every user may run them.
 
-    ``name`` is one word for messages and for the folder. Raises `NotFetched`, or `ClusterError` about the cache.
+    ``name`` is one word for messages and for the folder. With ``container``, the programs run only there.
+    Raises `NotFetched`, or `ClusterError` about the cache.
     """
-    target = folder(name, specs)
+    target = folder(name, specs, container)
     if not target.exists():
         surroundings.make_in_cache(target.parent)
         try:
             with _turn(target.parent / "lock", progress) as lock:
                 if not target.exists():
-                    _install(name, specs, target, lock, progress)
+                    _install(name, specs, container, target, lock, progress)
         except OSError as error:
             raise surroundings.unwritable_cache(error) from error
     return target / "bin"
@@ -94,18 +105,26 @@ def _try_lock(lock: IO[str]) -> bool:
     return True
 
 
-def _install(name: str, specs: Sequence[str], target: Path, lock: IO[str], progress: Callable[[str], None]) -> None:
+def _install(
+    name: str,
+    specs: Sequence[str],
+    container: Container | None,
+    target: Path,
+    lock: IO[str],
+    progress: Callable[[str], None],
+) -> None:
     unfinished = target.with_name("unfinished")
     log = target.with_name("installer.log")
     channel = os.environ.get(CHANNEL_VARIABLE) or "conda-forge"
     network = surroundings.environment(*surroundings.NETWORK, *CERTIFICATE_VARIABLES)
+    runs_on, runs_in = container or ("", str(target))
     shutil.rmtree(unfinished, ignore_errors=True)  # of a process that was killed
     progress(f"looking for {name} on conda-forge")
     try:
         with (
             open(log, "wb") as errors,
             subprocess.Popen(
-                [sys.executable, "-m", "pghc.cluster.conda_installer", channel, unfinished, target, *specs],
+                [sys.executable, "-m", "pghc.cluster.conda_installer", channel, unfinished, runs_on, runs_in, *specs],
                 bufsize=0,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,

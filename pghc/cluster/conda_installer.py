@@ -1,7 +1,8 @@
 """The child process of `pghc.cluster.conda`: it resolves and installs packages with py-rattler.
 
-Arguments: the channel, the folder to fill, the path that this folder will get, and the specs. Each line of its output
-has two numbers: the bytes that it has downloaded, and all that it must download. It ends when its input ends.
+Arguments: the channel, the folder to fill, the platform of a Linux container (empty: this machine), the path that the
+folder will get, and the specs. Each line of its output has two numbers: the bytes that it has downloaded, and all that
+it must download. It ends when its input ends.
 py-rattler checks each package against the SHA-256 in the channel's index, and runs none of a package's scripts.
 """
 
@@ -15,11 +16,26 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from rattler import Client, Gateway, RepoDataRecord, VirtualPackage, install, solve
+from rattler import (
+    BuildString,
+    Client,
+    Gateway,
+    GenericVirtualPackage,
+    PackageName,
+    RepoDataRecord,
+    Subdir,
+    Version,
+    VirtualPackage,
+    install,
+    solve,
+)
 from rattler.install import InstallerReporter
 from rattler.networking import RetryMiddleware
 
 __all__: list[str] = []
+
+#: What packages may expect of a container: the C library of Debian 13, and a kernel that can run Kubernetes.
+CONTAINER_SYSTEM = {"__unix": "0", "__linux": "4.18", "__glibc": "2.41"}
 
 
 class _Reporter(InstallerReporter):
@@ -52,21 +68,31 @@ class _Reporter(InstallerReporter):
             sys.stdout.flush()
 
 
-async def _install(channel: str, unfinished: Path, target: Path, specs: Sequence[str]) -> None:
-    packages = target.with_name("packages")  # all folders link to these files, so they share their libraries
+async def _install(channel: str, unfinished: Path, platform: str, target: Path, specs: Sequence[str]) -> None:
+    packages = unfinished.with_name("packages")  # all folders link to these files, so they share their libraries
     client = Client([RetryMiddleware()])
-    gateway = Gateway(cache_dir=target.with_name("index"), client=client)
-    records = await solve([channel], specs, gateway=gateway, virtual_packages=VirtualPackage.detect())
+    gateway = Gateway(cache_dir=unfinished.with_name("index"), client=client)
+    subdir = Subdir(platform) if platform else Subdir.current()
+    system = _container_system() if platform else VirtualPackage.detect()
+    records = await solve([channel], specs, gateway=gateway, platforms=[subdir, "noarch"], virtual_packages=system)
     missing_bytes = sum(record.size or 0 for record in records if not _is_cached(record, packages))
     await install(
         records,
         unfinished,
         alternative_target_prefix=target,
+        platform=subdir,
         cache_dir=packages,
         client=client,
         execute_link_scripts=False,
         reporter=_Reporter(missing_bytes),  # type: ignore[abstract]  # the other methods do nothing
     )
+
+
+def _container_system() -> list[GenericVirtualPackage]:
+    return [
+        GenericVirtualPackage(PackageName(name), Version(version), BuildString("0"))
+        for name, version in CONTAINER_SYSTEM.items()
+    ]
 
 
 def _is_cached(record: RepoDataRecord, packages: Path) -> bool:
@@ -79,11 +105,11 @@ def _end_with_input() -> None:
 
 
 def _main() -> None:
-    channel, unfinished, target, *specs = sys.argv[1:]
+    channel, unfinished, platform, target, *specs = sys.argv[1:]
     threading.Thread(target=_end_with_input, daemon=True).start()
     exit_code = 0
     try:
-        asyncio.run(_install(channel, Path(unfinished), Path(target), specs))
+        asyncio.run(_install(channel, Path(unfinished), platform, Path(target), specs))
     except Exception as error:  # py-rattler's errors have no common base
         sys.stderr.write(" ".join(str(error).split()) + "\n")
         sys.stderr.flush()

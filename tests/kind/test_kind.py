@@ -16,19 +16,22 @@ from uuid import uuid4
 
 import httpx
 import pytest
+from appending import Appending, check_nothing_lost
 from clusters import now
 from waiting import RECOVERY, Stalls, until
 
 from pghc.chain import Row
 from pghc.cluster import Status
 from pghc.cluster.kubernetes.kind import SELECTOR, Kind
-from pghc.cluster.kubernetes.manifests import Images, write
-from pghc.errors import PghcError
+from pghc.cluster.kubernetes.manifests import REGION_LABEL, Images, write
+from pghc.errors import ClusterError, PghcError
 from pghc.faults.injection import Faults
 from pghc.plumbing.reader import Reader
 from pghc.topology import View
 from pghc.verify.audit import audit_regions
+from pghc.workload.chains import begin_chain
 from pghc.workload.latency import round_trips
+from pghc.workload.runs import run
 from pghc.writers import open_writer
 
 ROOT = Path(__file__).parents[2]
@@ -158,6 +161,39 @@ def test_an_api_pod_that_ends_answers_or_refuses_every_request(kind: Kind) -> No
     afterwards = [status for begin, _, status in took if begin > takes]
     for answers in (ending, afterwards):
         assert sum(status in GIVEN for status in answers) >= 0.9 * len(answers), (answers, said)
+
+
+def test_the_pods_of_a_primary_and_of_the_leader_are_replaced_under_load_and_nothing_is_lost(kind: Kind) -> None:
+    regions = kind.topology.names
+    status = says(kind, lambda said: any(node.detail == "leader" for node in said.nodes))
+    leader = next(node.name for node in status.nodes if node.detail == "leader")
+    begin_chain(list(views(kind).values()))
+    with Appending(kind, "causal") as clients:
+        clients.next_in(regions[0])
+        for node in (kind.view(regions[0]).primary(), leader):
+            kind.delete_pod(node)
+            for region in regions:
+                clients.next_in(region)
+    check_nothing_lost(kind, [row for _, _, row in clients.acknowledged])
+
+
+def test_a_drained_region_loses_nothing_and_a_budget_keeps_the_quorum_of_the_others(kind: Kind) -> None:
+    first, *_, last = kind.topology.names
+    done = run(kind, "causal", seconds=8, timeout=5, patience=3, during=lambda _: kind.drain(last))
+    assert str(done.verdict).startswith(f"Unknown: {last} did not answer at the end of the run")
+
+    zookeeper = "app.kubernetes.io/component=zookeeper"
+    kubectl(kind, "create", "pdb", "quorum", "-n", first, "--selector", zookeeper, "--min-available", "1")
+    try:
+        with pytest.raises(ClusterError, match="would violate the pod's disruption budget"):
+            kubectl(kind, "drain", "-l", f"{REGION_LABEL}={first}", "--pod-selector", zookeeper, "--timeout", "3s")
+    finally:
+        kubectl(kind, "delete", "pdb", "quorum", "-n", first)
+    rows = [event.value for event in done.events() if event.type == "ok" and event.op == "append"]
+    rows.append(append(kind.view(first)))
+
+    kind.up(print)
+    check_nothing_lost(kind, rows)
 
 
 def test_a_killed_server_stays_down_until_it_is_started(kind: Kind) -> None:

@@ -3,6 +3,7 @@ ARG BASE=debian:trixie-slim
 FROM $BASE
 RUN apt-get update -qq \
  && apt-get install -y -qq --no-install-recommends haproxy python3 >/dev/null \
+ && apt-get clean \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 10001 --user-group --no-create-home pghc
 COPY packages /usr/lib/python3/dist-packages/

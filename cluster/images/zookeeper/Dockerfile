@@ -1,8 +1,13 @@
-# One ZooKeeper server: the jars and the Java runtime of the embedded backend, so the same version and the same flags.
+# One ZooKeeper server: the jars of the embedded backend, on Debian's Java.
 ARG BASE=debian:trixie-slim
 FROM $BASE
-RUN useradd --uid 10001 --user-group --no-create-home pghc
-COPY java-runtime /usr/lib/java
+# Java's package links its manual pages into a directory that slim images lack
+RUN mkdir -p /usr/share/man/man1 \
+ && apt-get update -qq \
+ && apt-get install -y -qq --no-install-recommends default-jre-headless >/dev/null \
+ && apt-get clean \
+ && rm -rf /var/lib/apt/lists/* \
+ && useradd --uid 10001 --user-group --no-create-home pghc
 COPY jars /usr/lib/zookeeper
 COPY server.sh /usr/local/bin/server.sh
 USER 10001:10001

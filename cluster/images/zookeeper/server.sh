@@ -9,5 +9,5 @@ echo "$ZOOKEEPER_ID" > $data/myid
 if [ -s /run/state/new ] && [ ! -e /tmp/begun ] && ! compgen -G "$data/version-2/*.*" >/dev/null; then touch $data/initialize; fi
 touch /tmp/begun
 # The heap, which holds ZooKeeper's whole tree, is half of the pod's memory limit (MEMORY, in MiB)
-exec /usr/lib/java/bin/java @/etc/pghc/java.options "-Xmx$((MEMORY / 2))m" -cp '/usr/lib/zookeeper/*' \
+exec java @/etc/pghc/java.options "-Xmx$((MEMORY / 2))m" -cp '/usr/lib/zookeeper/*' \
   org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/pghc/zoo.cfg

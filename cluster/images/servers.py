@@ -1,0 +1,35 @@
+"""Copy the servers into the images' build directories: servers.py CONDA_PLATFORM POSTGRES_DIRECTORY JARS_DIRECTORY."""
+
+import shutil
+import sys
+from pathlib import Path
+
+from pghc.cluster import conda
+from pghc.cluster.local.jars import find_jars
+from pghc.errors import ClusterError
+
+#: The major version is that of the volumes, and of the settings in `pghc.cluster.kubernetes.manifests`.
+POSTGRES = "postgresql=18"
+#: Where postgres/Dockerfile puts it.
+POSTGRES_FOLDER = "/opt/postgres"
+#: For compilers and readers. conda-meta also contains paths of this machine, which would change the image's tag.
+UNUSED = shutil.ignore_patterns("include", "*.a", "pkgconfig", "cmake", "man", "doc", "conda-meta")
+
+
+def say(text: str) -> None:
+    sys.stderr.write(f"  images: {text}\n")
+
+
+def main(platform: str, postgres: str, jars: str) -> None:
+    programs = conda.install("Postgres", [POSTGRES], say, conda.Container(platform, POSTGRES_FOLDER))
+    shutil.copytree(programs.parent, postgres, symlinks=True, ignore=UNUSED)
+    Path(jars).mkdir()
+    for jar in find_jars(say):
+        shutil.copy(jar, jars)
+
+
+if __name__ == "__main__":
+    try:
+        main(*sys.argv[1:])
+    except ClusterError as error:
+        sys.exit(f"error: {error.what}\n  {error.remedy}")
