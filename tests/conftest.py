@@ -10,6 +10,7 @@ import os
 import shutil
 import signal
 import subprocess
+from collections import Counter
 from collections.abc import Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -30,34 +31,21 @@ gc.set_threshold(50_000)  # a full collection stops all threads for half a secon
 #: Of each server's log, how many of the lines written during a failed test to print.
 LOG_LINES = 15
 
-
-#: The files that take longest, then the folders by how long their files take.
-LONGEST = (
-    *(f"test_lessons_{part}.py" for part in range(1, 6)),
-    *("test_lessons.py", "test_losses.py", "test_package.py", "test_course.py", "test_site.py"),
-    *("test_interrupted_changes.py", "test_api.py", "test_cli.py", "test_10_capstone.py", "test_ordering.py"),
-    *("test_data.py", "test_interrupts.py", "test_matrix.py", "test_lowest.py", "test_embedded.py"),
-    *("test_invariants.py", "test_atomicity.py", "test_nemesis.py", "test_quorum.py", "test_missteps.py"),
-)
-FOLDERS = ("released", "browser", "integration", "notebooks", "unit")
-#: It pauses the cluster on Kubernetes, which other tests would have to wait for.
-LAST = "test_clusters.py"
+#: The folders, from that with the longest files to that with the shortest.
+FOLDERS = ("kind", "released", "notebooks", "browser", "integration", "unit")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Begin with the longest files, so that at the end no process works alone."""
-    places = {name: place for place, name in enumerate((*LONGEST, *FOLDERS, LAST))}
-    items.sort(key=lambda item: places.get(item.path.name, places.get(item.path.parent.name, 0)))
+    """Begin with long files, so that at the end no process works alone: in each folder, those with most slow tests."""
+    tests = Counter(item.path for item in items)
+    slow = Counter(item.path for item in items if item.get_closest_marker("slow"))
 
+    def place(item: pytest.Item) -> tuple[bool, int, int, int]:
+        folder = item.path.parent.name
+        pauses_kubernetes = item.path.match("kind/test_clusters.py")  # other tests would have to wait for it
+        return pauses_kubernetes, FOLDERS.index(folder) if folder in FOLDERS else 0, -slow[item.path], -tests[item.path]
 
-@pytest.fixture(autouse=True)
-def memory_unread(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Tests ask for the status all the time, and reading the servers' memory is a fifth of its cost."""
-    with pytest.MonkeyPatch.context() as patch:
-        if not request.node.get_closest_marker("memory"):
-            patch.setattr("pghc.cluster.local.processes.memory_of_trees", lambda _: {})
-            patch.setattr("pghc.cluster.kubernetes.status._memory", lambda *_: {})
-        yield
+    items.sort(key=place)
 
 
 @pytest.fixture(scope="session")

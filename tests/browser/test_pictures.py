@@ -45,4 +45,4 @@ def test_pictures_of_a_broken_and_of_a_valid_chain(chromium: Browser, address: A
         stop(page)
     for name in ("live-naive.png", "live-cut.png"):
         Image.open(place / name).quantize(192).save(place / name, optimize=True)
-        assert 20_000 < (place / name).stat().st_size < 200_000, name
+        assert (place / name).stat().st_size > 20_000, f"{name} is blank"

@@ -140,7 +140,6 @@ def test_a_durable_cluster_waits_for_the_disk_and_stays_so(directory: Path) -> N
         backend.down(purge=True)
 
 
-@pytest.mark.memory
 def test_every_server_answers_and_says_what_it_is(shared: Embedded) -> None:
     details = {
         ("zookeeper", "leader"),

@@ -268,7 +268,6 @@ def engine(*arguments: str) -> str:
     return subprocess.run(["docker", *arguments], check=True, capture_output=True, text=True, timeout=60).stdout
 
 
-@pytest.mark.memory
 def test_a_servers_memory_is_reported_and_follows_its_pods_limit(kind: Kind) -> None:
     until("status has each server's memory", lambda: all(node.memory for node in kind.status().nodes))
     region = kind.topology.regions[0]

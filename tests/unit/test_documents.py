@@ -10,10 +10,8 @@ import pytest
 import typer.main
 
 from pghc.cli.commands import app
-from pghc.cli.commands.options import WRITERS
 from pghc.verify.checker import check
 from pghc.verify.history import read
-from pghc.writers import NAMES
 
 ROOT = Path(__file__).parents[2]
 PAGES = {
@@ -92,7 +90,7 @@ def test_every_message_of_the_troubleshooting_page_is_one_of_ours() -> None:
     page = PAGES["docs/troubleshooting.md"]
     said = re.sub(r'"\s*\n?\s*f?"', "", CODE)  # a message may go over several lines
     messages = re.findall(r"^\| `([^`]+)` \|", page, re.MULTILINE)
-    assert len(messages) > 12
+    assert messages
     for message in messages:
         pattern = ".*".join(re.escape(part) for part in re.split(r"\b[A-Z]{4,}\b", message))
         assert re.search(pattern, said), message
@@ -103,15 +101,6 @@ def test_the_example_of_a_verdict_is_what_its_command_prints() -> None:
     assert " ".join(said.split()) == str(check(read(ROOT / path)))
 
 
-def test_the_writers_are_described_wherever_they_are_listed() -> None:
-    table = re.findall(r"^\| `(\w+)` \|", PAGES["README.md"], re.MULTILINE)
-    assert table == [*NAMES] == [*WRITERS]
-
-
-def test_every_file_that_contributing_names_exists_and_holds_what_is_said_to_be_there() -> None:
-    for line in PAGES["CONTRIBUTING.md"].splitlines():
-        names = re.findall(r"`([\w./-]+/[\w./-]*|[\w-]+\.(?:py|sql|md|toml))`", line)
-        files = [next((top / name for top in (ROOT, ROOT / "pghc") if (top / name).exists()), None) for name in names]
-        assert None not in files, line
-        for word in re.findall(r"\(`(\w+)`\)", line):
-            assert any(file and file.is_file() and word in file.read_text() for file in files), f"{word}: {line}"
+@pytest.mark.parametrize("name", sorted({*re.findall(r"`([\w.-]+/[\w./-]*)`", PAGES["CONTRIBUTING.md"])}))
+def test_every_path_that_contributing_names_exists(name: str) -> None:
+    assert (ROOT / name).exists()

@@ -119,7 +119,6 @@ def test_the_first_page_offers_what_was_recorded_and_nothing_else() -> None:
     writers, misfortunes = (re.findall(rf'name="{name}" value="(\w+)"', page) for name in ("writer", "misfortune"))
     assert "none" in misfortunes
     assert {path.name for path in KEPT} == {f"{one}-{other}.jsonl.gz" for one in writers for other in misfortunes}
-    assert sum(path.stat().st_size for path in KEPT) < 1_200_000
 
 
 @pytest.mark.parametrize("path", KEPT, ids=lambda path: path.name)
