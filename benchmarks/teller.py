@@ -24,7 +24,7 @@ from pghc.errors import Unavailable
 from pghc.plumbing.connections import libpq_options
 from pghc.plumbing.zookeeper import connect
 from pghc.topology import View
-from pghc.workload.child import stop_all_threads
+from pghc.workload.client_faults import stop_all_threads
 
 CLIENTS = 2
 

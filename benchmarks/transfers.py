@@ -25,9 +25,10 @@ from pghc.cluster import Backend
 from pghc.cluster.surroundings import python_environment
 from pghc.cluster.topologies import load
 from pghc.faults.injection import Faults
-from pghc.faults.nemesis import Nemesis, Stopwatch
+from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import LOSE, PROMOTE, schedule
 from pghc.lab.database import Database
+from pghc.workload.stopwatch import Stopwatch
 
 from .ladder import own_cluster
 

@@ -18,11 +18,12 @@ from pghc.cluster.mesh import wait_for_mesh
 from pghc.cluster.settings import identifier
 from pghc.errors import BadInput, ClusterError
 from pghc.faults.injection import Faults, wait_until_recovered
-from pghc.faults.nemesis import Nemesis, Stopwatch
+from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import KINDS, LOSE, PROMOTE, schedule
 from pghc.topology import View
 from pghc.workload.chains import begin_chain
 from pghc.workload.lease import Lease
+from pghc.workload.stopwatch import Stopwatch
 
 __all__ = ["begin", "psql", "put_variables", "random_faults"]
 
@@ -95,7 +96,7 @@ def random_faults(cluster: Backend, seconds: float, seed: int) -> None:
         try:
             interrupts.sleep(seconds)
         finally:
-            clock.ended.set()
+            clock.end()
             injecting.join()
         if nemesis.troubles:
             raise ClusterError("; ".join(nemesis.troubles), "`pghc up` heals the rest.")

@@ -112,6 +112,13 @@ MOVED: dict[str, dict[str, str]] = {
     },
     #
     # Clients and runs
+    "pghc.workload.forks": {REST: "pghc.compat.forks"},
+    "pghc.workload.child": {
+        "RENEWED": "pghc.workload.client_faults:RENEWAL_SECONDS",
+        "await_renewal": "pghc.workload.client_faults",
+        "stop_all_threads": "pghc.workload.client_faults",
+    },
+    "pghc.workload.runs": {"new_history": "pghc.workload.results", "own_place": "pghc.workload.results"},
     #
     # The command line
     "pghc.cli.commands": {

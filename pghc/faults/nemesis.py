@@ -6,7 +6,6 @@ The same seed gives the same schedule. It does not repeat the timing of servers 
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Protocol
@@ -14,6 +13,7 @@ from typing import Protocol
 from pghc.errors import PghcError
 from pghc.faults.injection import Faults
 from pghc.faults.schedule import Event
+from pghc.workload.crew import Crew
 
 
 class Clients(Protocol):
@@ -31,21 +31,6 @@ class Clients(Protocol):
     def pause(self, region: str, seconds: float, step: str = "", behind: float = 0.0) -> None: ...
 
 
-class Stopwatch:
-    """Stands for clients that other programs run, so only the time is known. Set ``ended`` to end the faults."""
-
-    def __init__(self) -> None:
-        self.ended = threading.Event()
-        self._began = time.monotonic()
-
-    @property
-    def elapsed(self) -> float:
-        return time.monotonic() - self._began
-
-    def wait(self, seconds: float) -> bool:
-        return self.ended.wait(seconds)
-
-
 class Nemesis:
     """Executes a schedule: ``runs.run(..., during=Nemesis(...))``. ``say`` gets a line for each fault.
 
@@ -57,7 +42,8 @@ class Nemesis:
     ) -> None:
         self.events = events
         self.troubles: list[str] = []
-        self._faults, self._say = faults, say
+        self._faults = faults
+        self._say = say
 
     def __call__(self, clients: Clients) -> None:
         threads = [threading.Thread(target=self._execute, args=(event, clients)) for event in self.events]
@@ -87,6 +73,8 @@ class Nemesis:
                 case "pause-clients":
                     region, *step = event.targets
                     clients.pause(region, event.seconds, "".join(step), event.amount / 1000)
+                case "begin-chain" if isinstance(clients, Crew):
+                    clients.begin_chain()
                 case "slow":
                     source, target = event.targets
                     stack.enter_context(self._faults.slow(source, target, event.amount))

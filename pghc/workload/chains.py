@@ -116,13 +116,17 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
     """
     regions = [_Watched(view) for view in views]
     try:
-        deadline, since = time.monotonic() + limit, time.monotonic()
-        before, reached = None, ((0, 0),) * len(regions)  # log positions and watermarks
+        since = time.monotonic()
+        deadline = since + limit
+        before = None
+        reached = ((0, 0),) * len(regions)  # log positions and watermarks
         while True:
             now = tuple(region.look() for region in regions)
             if now != before:
-                before, since = now, time.monotonic()
-                was, reached = reached, tuple(map(_farther, reached, now))
+                before = now
+                since = time.monotonic()
+                was = reached
+                reached = tuple(map(_farther, reached, now))
                 if was != reached and max(was) == max(reached):
                     deadline = since + limit  # no new appends, and a region is catching up: give it time
                 for region in regions:

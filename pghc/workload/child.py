@@ -1,146 +1,136 @@
-"""``python -m pghc.workload.child``: the process of one region's clients.
+"""``python -m pghc.workload.child``: the process of one region's clients. `pghc.workload.processes` is its parent.
 
-It reads its `Job` and then commands from one pipe, reports on another, and ends with the run.
+It gets its `Job` and then orders. Its reports are dictionaries with some of the keys "word" (how far it is), "counts",
+"activity", "result" and "error".
 """
 
 from __future__ import annotations
 
-import ctypes
-import gc
-import json
-import os
-import pickle
-import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack, suppress
-from functools import partial
-from typing import BinaryIO
+from typing import Literal
 
 from pghc.errors import PghcError, Unavailable, raised
-from pghc.plumbing.zookeeper import Client
-from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.workload.activity import Activity
+from pghc.workload.channel import Channel, end_process, to_parent
+from pghc.workload.client_faults import ClientFaults, Fault
 from pghc.workload.clients import COUNTS, Job, RegionClients
-from pghc.workload.forks import split
 from pghc.writers import Base, Writer, open_writer
 
-#: Seconds for new ZooKeeper sessions, after a pause that was longer than the old ones.
-RENEWED = 5.0
+__all__ = ["Order", "main"]
 
+#: "watch": report the activity, too. "end": begin no more appends. "stop": close the writer.
+Order = Literal["go", "watch", "end", "stop"] | Fault
 
-def _report(reports: BinaryIO, **message: object) -> None:
-    reports.write(json.dumps(message).encode() + b"\n")
-    reports.flush()
+REPORT_SECONDS = 0.2
+#: For the servers to come back, in the replacement of a killed process.
+REOPEN_SECONDS = 25.0
 
 
 def main() -> None:
-    commands, reports = split()
-    say = partial(_report, reports)
     sys.stdout = sys.stderr  # for a writer that prints
-    job: Job = pickle.load(commands)  # noqa: S301  # from our own parent
-    gc.set_threshold(100_000)  # with tens of thousands of appends in flight, each garbage collection is slow
-    words: set[str] = set()
-    heard = threading.Condition()
-    doom: list[str] = []
-    naps: dict[str, tuple[float, float]] = {}
-    breaks: list[str] = []
-    activity = Activity()
-
-    def step(name: str) -> None:
-        activity.step(name)
-        if name in doom:
-            os.kill(os.getpid(), signal.SIGKILL)
-        if nap := naps.pop(name, None):
-            say(word=f"paused {name}")
-            _sleep(writer, *nap)
-            say(word=f"over {name}")
-        elif name in breaks:
-            breaks.remove(name)
-            threading.Timer(_on_its_way(job.view), _break_connections, (writer,)).start()
-
-    def listen() -> None:
-        for line in commands:
-            word, _, argument = line.decode().strip().partition(" ")
-            if word == "die":
-                doom.append(argument)
-            elif word == "watch":
-                activity.wanted = True
-            elif word == "end":
-                clients.end = 0.0
-            elif word == "break" and argument:
-                breaks.append(argument)
-            elif word == "break":
-                _break_connections(writer)
-            elif word == "pause":
-                duration, behind, *when = argument.split(" ", 2)
-                if when:
-                    naps[when[0]] = float(duration), float(behind)
-                else:
-                    stop_all_threads(float(duration))
-            with heard:
-                words.add(word)
-                heard.notify_all()
-        os._exit(0)  # the parent has ended
-
-    def wait_for(word: str) -> None:
-        with heard:
-            heard.wait_for(lambda: word in words)
-
-    threading.Thread(target=listen, daemon=True).start()  # before the writer is opened, which may hang
+    channel = to_parent()
+    messages = channel.messages()
     try:
+        child = _Child(next(messages), channel)
+        threading.excepthook = child.complain
+        threading.Thread(target=child.obey, args=(messages,), daemon=True).start()  # opening the writer may hang
+        child.work()
+    except PghcError as error:
+        channel.send({"error": str(error)})
+    except Exception as error:
+        channel.send({"error": raised(error)})
+    end_process()
+
+
+class _Child:
+    def __init__(self, job: Job, channel: Channel) -> None:
+        self._job = job
+        self._channel = channel
+        self._activity = Activity()
+        self._faults = ClientFaults(job.view, self._say)
+        self._clients: RegionClients | None = None
+        self._go = threading.Event()
+        self._finished = threading.Event()
+        self._stop = threading.Event()
+
+    def work(self) -> None:
+        """Open the writer, run the clients, and report their result."""
         with ExitStack() as stack:
-            path = job.path.format(life=job.life) if job.path else None
+            path = self._job.path.format(life=self._job.life) if self._job.path else None
             recorder = stack.enter_context(Recorder(path)) if path else None
-            writer = stack.enter_context(_open(job, step))
-            clients = RegionClients(job, writer, recorder)
+            writer = stack.enter_context(_open(self._job, self._step))
+            clients = self._clients = RegionClients(self._job, writer, recorder)
             stack.callback(clients.close)
-            threading.excepthook = partial(_complain, say, clients.region)
-            say(word="ready")
-            wait_for("go")
-            ended = threading.Event()
-
-            def report() -> None:
-                while not ended.wait(0.2):
-                    say(counts=dict(clients.counts))
-                    report_activity()
-
-            def report_activity() -> None:
-                if activity.wanted:
-                    say(activity=activity.report(clients))
-
-            threading.Thread(target=report, daemon=True).start()
+            self._say("ready")
+            self._go.wait()
+            reporting = threading.Thread(target=self._report_progress, args=(clients,), daemon=True)
+            reporting.start()
             seconds = clients.run()
-            ended.set()
-            report_activity()
+            self._finished.set()
+            reporting.join()
             if recorder:
                 recorder.flush()
-            counts = {name: clients.counts[name] for name in COUNTS}
-            common = dict(clients.errors.most_common(20))
-            result = {**counts, "seconds": seconds, "errors": common, "latencies_ms": list(clients.latencies)}
-            say(word="finished", counts=counts, result=result)
-            wait_for("stop")  # the writer still applies entries of other regions
-    except PghcError as error:
-        say(error=str(error))
-    except Exception as error:  # the parent reports it
-        say(error=raised(error))
-    os._exit(0)  # a normal exit would wait for the thread that reads commands
+            self._report_result(clients, seconds)
+            self._stop.wait()  # the writer still applies entries of other regions
 
+    def obey(self, orders: Iterable[Order]) -> None:
+        """Carry out the parent's orders. When they end, the parent has ended, and so does this process."""
+        for order in orders:
+            match order:
+                case "go":
+                    self._go.set()
+                case "watch":
+                    self._activity.wanted = True
+                case "end":
+                    if self._clients:
+                        self._clients.end = 0.0
+                case "stop":
+                    self._stop.set()
+                case fault:
+                    self._faults.add(fault)
+        end_process()
 
-def _complain(say: Callable[..., None], region: str, problem: threading.ExceptHookArgs) -> None:
-    """Report the error of a writer that ended a client's thread."""
-    if problem.thread and problem.thread.name.startswith(f"{region}/"):
-        say(error=f"the writer raised {raised(problem.exc_value or problem.exc_type())}")
-    else:
-        threading.__excepthook__(problem)
+    def complain(self, problem: threading.ExceptHookArgs) -> None:
+        """Report the error of a writer that ended a client's thread."""
+        if problem.thread and problem.thread.name.startswith(f"{self._job.view.region}/"):
+            self._channel.send({"error": f"the writer raised {raised(problem.exc_value or problem.exc_type())}"})
+        else:
+            threading.__excepthook__(problem)
+
+    def _step(self, name: str) -> None:
+        self._activity.step(name)
+        self._faults.step(name)
+
+    def _say(self, word: str) -> None:
+        self._channel.send({"word": word})
+
+    def _report_progress(self, clients: RegionClients) -> None:
+        last = False
+        while not last:
+            last = self._finished.wait(REPORT_SECONDS)
+            self._channel.send({"counts": dict(clients.counts)})
+            if self._activity.wanted:
+                self._channel.send({"activity": self._activity.report(clients)})
+
+    def _report_result(self, clients: RegionClients, seconds: float) -> None:
+        counts = {name: clients.counts[name] for name in COUNTS}
+        result = {
+            **counts,
+            "seconds": seconds,
+            "errors": dict(clients.errors.most_common(20)),
+            "latencies_ms": list(clients.latencies),
+        }
+        self._channel.send({"word": "finished", "counts": counts, "result": result})
 
 
 def _open(job: Job, step: Callable[[str], None]) -> Writer:
     """Open the job's writer. The replacement of a killed process waits for unavailable servers."""
-    deadline = time.monotonic() + 25
+    deadline = time.monotonic() + REOPEN_SECONDS
     while True:
         try:
             writer = open_writer(job.writer, job.view, step)
@@ -154,51 +144,6 @@ def _open(job: Job, step: Callable[[str], None]) -> Writer:
                 with suppress(PghcError):
                     writer.join(job.view, writer.store.cursor().chain, 5.0)
             return writer
-
-
-def stop_all_threads(seconds: float) -> None:
-    """Stop all threads of this process for ``seconds``, like a pause of its machine.
-
-    This calls a C function without releasing the interpreter's lock. Unlike SIGSTOP, the pause always ends.
-    """
-    ctypes.PyDLL(None).poll(None, 0, int(1000 * seconds))
-
-
-def _sleep(writer: Writer, seconds: float, behind: float) -> None:
-    """Pause the process. Then pause this thread alone until ``behind`` seconds after the others have new sessions."""
-    sessions = {client: client.client_id for client in _clients(writer)}
-    stop_all_threads(seconds)
-    if behind:
-        await_renewal(sessions, RENEWED)
-    time.sleep(behind)
-
-
-def await_renewal(sessions: Mapping[Client, object], timeout: float) -> None:
-    """Wait until each client has a new session, at most ``timeout`` seconds."""
-    deadline = time.monotonic() + timeout
-    while time.monotonic() < deadline:
-        if all(client.connected and client.client_id != session for client, session in sessions.items()):
-            break
-        time.sleep(0.02)
-
-
-def _on_its_way(view: View) -> float:
-    """Seconds after which ZooKeeper has received a request, but has no quorum for it yet."""
-    others = [name for name in view.topology.names if name != view.region]
-    return max(min((view.topology.delay_ms(view.region, other) for other in others), default=0.0) / 1000, 0.01)
-
-
-def _break_connections(writer: Writer) -> None:
-    """Close the writer's connections to ZooKeeper, so that it loses the next replies."""
-    for client in _clients(writer):
-        client.hang_up()
-
-
-def _clients(writer: Writer) -> set[Client]:
-    """The ZooKeeper clients of a writer and its parts."""
-    parts: list[object] = [writer, *vars(writer).values()]
-    found = [*parts, *(getattr(part, "client", None) for part in parts)]
-    return {each for each in found if isinstance(each, Client)}
 
 
 if __name__ == "__main__":

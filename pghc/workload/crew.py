@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable
@@ -11,17 +9,17 @@ from contextlib import ExitStack
 from typing import Any, Self
 
 from pghc.errors import BadInput
+from pghc.workload.stopwatch import Stopwatch
 
 
-class Crew(ABC):
+class Crew(Stopwatch, ABC):
     """The clients of all regions. Use it as a context manager.
 
     Faults raise `BadInput` here, because only clients in processes of their own can suffer them.
     """
 
     def __init__(self) -> None:
-        self._began = 0.0
-        self._ended = threading.Event()
+        super().__init__()
         self._stack = ExitStack()
 
     def __enter__(self) -> Self:
@@ -30,23 +28,6 @@ class Crew(ABC):
     def __exit__(self, *_: object) -> None:
         self.end()
         self._stack.close()
-
-    def go(self) -> None:
-        """Let the clients begin."""
-        self._began = time.monotonic()
-
-    @property
-    def elapsed(self) -> float:
-        """Seconds since the clients began."""
-        return time.monotonic() - self._began
-
-    def wait(self, seconds: float) -> bool:
-        """Wait until the run ends, at most this long. Returns whether it has ended."""
-        return self._ended.wait(seconds)
-
-    def end(self) -> None:
-        """Let the clients begin no more appends, and wake every `wait`."""
-        self._ended.set()
 
     @property
     @abstractmethod
@@ -83,6 +64,17 @@ class Crew(ABC):
     def await_pause(self, region: str, step: str, timeout: float, *, over: bool = False) -> bool:
         """Wait until the clients are paused at ``step``, or until this pause is ``over``. False on time-out."""
         raise self._cannot()
+
+    def begin_chain(self) -> None:
+        """Begin a new chain under the clients, as a program would that knows nothing of them. Returns at once."""
+        raise self._cannot()
+
+    def begun(self, timeout: float = 90.0) -> list[tuple[int, int]]:
+        """When each `begin_chain` started and ended, in nanoseconds of the history's clock.
+
+        Waits for those that have not ended. Raises `ClusterError`.
+        """
+        return []
 
     def _cannot(self) -> BadInput:
         return BadInput("faults need clients in processes of their own", "Run the writer by its name.")

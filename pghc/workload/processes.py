@@ -1,25 +1,23 @@
-"""The clients of a run in child processes, one for each region and writer.
-
-They end with their parent. They are in another process group, so that Ctrl-C reaches only the parent.
-"""
+"""The clients of a run in child processes, one for each region and writer. They end with their parent."""
 
 from __future__ import annotations
 
-import json
-import pickle
 import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
 from pghc.errors import ClusterError
+from pghc.topology import View
 from pghc.verify import history
+from pghc.workload.begun import ChainBeginner
+from pghc.workload.channel import Channel, started
+from pghc.workload.child import Order
+from pghc.workload.client_faults import Kill, LoseReplies, Pause
 from pghc.workload.clients import COUNTS, Job
 from pghc.workload.crew import Crew
-from pghc.workload.forks import Pipes, started
 from pghc.writers import writer_class
 
 #: Seconds for a process to open its writer. On a busy machine, starting Python alone takes several.
@@ -27,10 +25,15 @@ READY = 90.0
 
 
 class ClientProcesses(Crew):
-    """The clients of a run, one process per job. A fault in a region affects all of its processes."""
+    """The clients of a run, one process per job. A fault in a region affects all of its processes.
 
-    def __init__(self, jobs: Sequence[Job]) -> None:
+    ``views``: of all regions, for `begin_chain`. Default: those of the jobs.
+    """
+
+    def __init__(self, jobs: Sequence[Job], views: Sequence[View] = ()) -> None:
         super().__init__()
+        self._views = views or list({job.view.region: job.view for job in jobs}.values())
+        self._beginners: list[ChainBeginner] = []
         self._lives: list[list[_Process]] = []  # for each job its process and the replacements
         try:
             self._lives += [[process] for process in self._start(jobs)]
@@ -40,7 +43,7 @@ class ClientProcesses(Crew):
 
     def _start(self, jobs: Sequence[Job]) -> list[_Process]:
         """A process for each job, once all have opened their writers."""
-        processes = list(map(_Process, jobs, self._stack.enter_context(started("pghc.workload.child", len(jobs)))))
+        processes = [_Process(job, self._stack.enter_context(started("pghc.workload.child"))) for job in jobs]
         for process in processes:
             process.expect("ready", READY)
         return processes
@@ -70,33 +73,40 @@ class ClientProcesses(Crew):
     def kill(self, region: str, step: str) -> None:
         for process in self._of(region):
             if step in writer_class(process.job.writer).steps:
-                process.doomed = True
-                process.tell(f"die {step}")
+                process.to_be_killed = True
+                process.tell(Kill(step))
 
     def lose_replies(self, region: str, step: str = "") -> None:
         for process in self._of(region):
-            process.tell(f"break {step}".rstrip())
+            process.tell(LoseReplies(step))
 
     def pause(self, region: str, seconds: float, step: str = "", behind: float = 0.0) -> None:
         for process in self._of(region):
             process.forget(f"paused {step}", f"over {step}")
-            process.tell(f"pause {seconds} {behind} {step}".rstrip())
+            process.tell(Pause(step, seconds, behind))
 
     def await_pause(self, region: str, step: str, timeout: float, *, over: bool = False) -> bool:
-        word, deadline = f"{'over' if over else 'paused'} {step}", time.monotonic() + timeout
+        word = f"over {step}" if over else f"paused {step}"
+        deadline = time.monotonic() + timeout
         return all(process.says(word, deadline - time.monotonic()) for process in self._of(region))
+
+    def begin_chain(self) -> None:
+        self._beginners.append(self._stack.enter_context(ChainBeginner(self._views)))
+
+    def begun(self, timeout: float = 90.0) -> list[tuple[int, int]]:
+        return [beginner.span(timeout) for beginner in self._beginners]
 
     def finished(self) -> bool:
         """Whether all clients have ended. Replaces processes that were killed."""
         done = True
         for lives in self._lives:
             process = lives[-1]
-            if process.doomed and process.gone and "finished" not in process.heard:
+            if process.to_be_killed and process.gone and "finished" not in process.heard:
                 left = max(process.job.seconds - self.elapsed, 0.5)
                 [replacement] = self._start([replace(process.job, life=process.job.life + 1, seconds=left)])
                 replacement.go()
                 lives.append(replacement)
-                if self._ended.is_set():  # the killed process got the command
+                if self.ended.is_set():  # the killed process got the command
                     replacement.tell("end")
                 done = False
             else:
@@ -123,31 +133,27 @@ class ClientProcesses(Crew):
 class _Process:
     """One child process, as its parent sees it."""
 
-    def __init__(self, job: Job, pipes: Pipes) -> None:
+    def __init__(self, job: Job, channel: Channel) -> None:
         self.job = job
         self.counts: Counter[str] = Counter()
         self.result: dict[str, Any] = {}
         self.heard: set[str] = set()
-        self.doomed = self.gone = False
+        self.to_be_killed = False
+        self.gone = False
         self.began = 0.0
         self.hear: Callable[[dict[str, Any]], None] = lambda _report: None
         self._error = ""
         self._news = threading.Condition()
-        self._input, self._output = pipes
+        self._channel = channel
         threading.Thread(target=self._listen, daemon=True).start()
-        self._write(pickle.dumps(job))  # through a pipe, because a list of processes shows arguments
+        channel.send(job)  # through a pipe, because a list of processes shows arguments
 
     def go(self) -> None:
         self.began = time.monotonic()
         self.tell("go")
 
-    def tell(self, word: str) -> None:
-        self._write(f"{word}\n".encode())
-
-    def _write(self, data: bytes) -> None:
-        with suppress(OSError):  # the process has ended, which `poll` and `expect` report
-            self._input.write(data)
-            self._input.flush()
+    def tell(self, order: Order) -> None:
+        self._channel.send(order)
 
     def forget(self, *words: str) -> None:
         """Ignore that the process has said these words before."""
@@ -179,8 +185,7 @@ class _Process:
         return recorded(self.job.path.format(life=self.job.life)) if self.job.path else (self.counts, [])
 
     def _listen(self) -> None:
-        for line in self._output:
-            message = json.loads(line)
+        for message in self._channel.messages():
             if "activity" in message:
                 self.hear(message["activity"])
             with self._news:
@@ -189,7 +194,6 @@ class _Process:
                 self.result = message.get("result", self.result)
                 self.heard.add(message.get("word", ""))
                 self._news.notify_all()
-        self._output.close()
         with self._news:
             self.gone = True
             self._news.notify_all()
@@ -197,7 +201,8 @@ class _Process:
 
 def recorded(path: str) -> tuple[Counter[str], list[float]]:
     """Counts and latencies (ms) in the history of a killed process. Requests without an answer are indefinite."""
-    counts, latencies = Counter[str](), list[float]()
+    counts: Counter[str] = Counter()
+    latencies: list[float] = []
     asked: dict[str | None, int] = {}
     unanswered: set[str | None] = set()
     for _, line in history.lines(path):

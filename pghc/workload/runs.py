@@ -20,6 +20,7 @@ from pghc.plumbing.queue import MAX_IN_FLIGHT
 from pghc.topology import View
 from pghc.verify.history import Recorder
 from pghc.verify.merge import merge
+from pghc.workload.begun import leave_out
 from pghc.workload.chains import Settled, begin_chain, catch_up
 from pghc.workload.clients import Job, Settings
 from pghc.workload.crew import Crew
@@ -72,8 +73,8 @@ def run(
     orderings = {kind.ordering for kind in kinds} or {"yours"}
     with ExitStack() as stack:
         first = next(iter(views.values()))
-        lease = Lease(first, f"a run of {writer}", "+".join(sorted(orderings)), fresh=fresh,
-                      timeout=min(plan["timeout"], 10.0))  # fmt: skip
+        timeout = min(plan["timeout"], 10.0)
+        lease = Lease(first, f"a run of {writer}", "+".join(sorted(orderings)), fresh=fresh, timeout=timeout)
         stack.enter_context(lease)
         if fresh:
             begin_chain(list(views.values()), kinds[0].ordering if kinds else None)
@@ -83,8 +84,9 @@ def run(
             with Recorder(parts / "before.0.jsonl") as recorder:
                 record_inheritance(recorder, list(views.values()))
         jobs = _jobs(shares, views, parts if keep_history else None, plan, careful=during is not None)
-        crew = stack.enter_context(ClientThreads(jobs, make) if make else ClientProcesses(jobs))
+        crew = stack.enter_context(ClientThreads(jobs, make) if make else ClientProcesses(jobs, list(views.values())))
         ended = _work(crew, plan["seconds"], plan["timeout"] * 3 + 60, lease, progress, during)
+        begun = crew.begun()
         now = [backend.view(name) for name in views]  # a region may have failed over
         settle = partial(
             catch_up,
@@ -96,7 +98,8 @@ def run(
         if keep_history:
             settled, behind = record_end(now, parts / "final.jsonl", lease, settle)
             path = Path(history_path) if history_path else new_history()
-            merge([*sorted(parts.glob("*.[0-9]*.jsonl")), parts / "final.jsonl"], path)
+            histories = [leave_out(part, begun) for part in sorted(parts.glob("*.[0-9]*.jsonl"))]
+            merge([*histories, parts / "final.jsonl"], path)
         else:
             settled = settle(now)
             lease.check(ELECTION)
@@ -105,7 +108,10 @@ def run(
 
 
 def _check(plan: Settings, patience: float, *, own: bool) -> None:
-    clients, seconds, reads, timeout = plan["clients"], plan["seconds"], plan["reads"], plan["timeout"]
+    clients = plan["clients"]
+    seconds = plan["seconds"]
+    reads = plan["reads"]
+    timeout = plan["timeout"]
     if not (1 <= clients <= 1000 and 0 < seconds <= 86_400 and 0 <= reads <= 100 and timeout > 0):
         raise BadInput(
             f"clients={clients}, seconds={seconds:g}, reads={reads:g}, timeout={timeout:g}",
@@ -197,7 +203,8 @@ def _result(
     behind: dict[str, str],
 ) -> Run:
     latencies = {region: array("d") for region, _ in results}
-    acknowledged, late = dict.fromkeys(latencies, 0), dict.fromkeys(latencies, 0)
+    acknowledged = dict.fromkeys(latencies, 0)
+    late = dict.fromkeys(latencies, 0)
     for region, numbers in results:
         latencies[region].extend(numbers["latencies_ms"])
         acknowledged[region] += numbers["ok"]

@@ -391,15 +391,15 @@ def test_who_takes_the_place_of_a_killed_client_is_told_that_the_run_has_ended(m
     made: list[Mock] = []
 
     def process(job: Job, _: object) -> Mock:
-        made.append(Mock(job=job, doomed=False, gone=False, heard=set()))
+        made.append(Mock(job=job, to_be_killed=False, gone=False, heard=set()))
         return made[-1]
 
-    monkeypatch.setattr(processes, "started", lambda *_: nullcontext([None]))
+    monkeypatch.setattr(processes, "started", lambda *_: nullcontext())
     monkeypatch.setattr(processes, "_Process", process)
     with processes.ClientProcesses([Job(VIEW, "causal", 1, 30.0, 0.0, 5.0, None, 0, 0)]) as crew:
         crew.go()
         crew.end()
-        made[0].doomed = made[0].gone = True  # it died before it heard of it
+        made[0].to_be_killed = made[0].gone = True  # it died before it heard of it
         assert not crew.finished()
         made[1].tell.assert_called_once_with("end")
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import select
+import pickle
+import signal
 import subprocess
 import sys
 import time
@@ -21,7 +22,6 @@ from pghc.cluster.topologies import load
 from pghc.errors import ClusterError
 from pghc.topology import Credentials, View
 from pghc.verify.history import Read, Recorder
-from pghc.workload import forks
 from pghc.workload.clients import Job
 from pghc.workload.processes import ClientProcesses, recorded
 
@@ -92,7 +92,9 @@ class Broken(nullcontext):
 
 class Hanging(Broken):
     def __init__(self, view, step):
-        __import__("time").sleep(200)
+        import os, subprocess, time
+        os.write(2, b"%d %d\\n" % (os.getpid(), subprocess.Popen(["sleep", "200"]).pid))
+        time.sleep(200)
 """
 
 
@@ -114,70 +116,26 @@ def test_a_writer_may_print_and_an_error_that_ends_all_its_clients_is_raised(
     assert "hello" in capfd.readouterr().err
 
 
-def test_clients_end_by_themselves_while_their_writer_hangs_in_opening(
-    job: Job, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_writer_that_hangs_in_opening_is_given_up(job: Job, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pghc.workload.processes.READY", 0.1)
-    monkeypatch.setattr(forks, "ENDING", 100)  # as if their parent were dead, and could not kill them
-    began = time.monotonic()
+    before = psutil.Process().children()
     with pytest.raises(ClusterError, match="not ready"):
         ClientProcesses([replace(job, writer="broken_writer:Hanging")] * 2)
-    assert time.monotonic() - began < 60
+    assert {*psutil.Process().children()} <= {*before}
 
 
-def test_clients_that_hang_are_killed_when_their_run_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "hanging.py").write_text(
-        "import os, time\nfrom pghc.workload.forks import split\n"
-        "given, said = split()\nsaid.write(b'%s %d\\n' % (given.readline().strip(), os.getpid()))\nsaid.flush()\n"
-        "time.sleep(100)\n"
-    )
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    monkeypatch.setattr(forks, "ENDING", 0.1)
-    pids = set()
-    with forks.started("hanging", 3) as pipes:
-        for word, (given, answers) in zip((b"a", b"b", b"c"), pipes, strict=True):
-            given.write(word + b"\n")
-            given.flush()
-            with answers:
-                heard, pid = answers.readline().split()
-            assert heard == word
-            pids.add(int(pid))
-    assert len(pids) == 3
-    until("they have ended", lambda: not any(map(psutil.pid_exists, pids)), 30)
+PARENT = """
+import pickle, sys
+from pghc.workload.processes import ClientProcesses
+ClientProcesses([pickle.load(sys.stdin.buffer)])
+"""
 
 
-def test_a_client_that_ends_is_noticed_while_others_run_and_all_end_with_their_input(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    (tmp_path / "reading.py").write_text(
-        "from pghc.workload.forks import split\ngiven, said = split()\n"
-        "given.readline()\nsaid.write(b'bye')\nsaid.close()"
-    )
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    with forks.started("reading", 2) as [(given, first), (_, second)], first:
-        given.write(b"\n")
-        given.flush()
-        assert first.read(3) == b"bye"
-        assert select.select([first], [], [], 30)[0], "no other process keeps its output open"
-    with second:
-        assert second.read() == b"bye", "it has ended by itself, and was not killed"
-
-
-@pytest.mark.skipif(not forks.FORKING, reason="only forks have a process that watches over them")
-@pytest.mark.parametrize(
-    ("client", "owner"), [("given.read()", "pass"), ("time.sleep(100)", "os.kill(os.getpid(), 9)")]
-)
-def test_what_a_client_has_started_ends_with_its_run_and_with_a_killed_owner(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, client: str, owner: str
-) -> None:
-    (tmp_path / "starting.py").write_text(
-        "import subprocess, time\nfrom pghc.workload.forks import split\ngiven, said = split()\n"
-        f"said.write(b'%d\\n' % subprocess.Popen(['sleep', '100']).pid)\nsaid.flush()\n{client}\n"
-    )
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    program = (
-        "import os\nfrom pghc.workload.forks import started\nwith started('starting', 1) as [(_, said)]:\n"
-        f"    print(int(said.readline()), flush=True)\n    {owner}\n"
-    )
-    pid = int(subprocess.run([sys.executable, "-c", program], stdout=subprocess.PIPE, timeout=60, check=False).stdout)
-    until("it has ended", lambda: not psutil.pid_exists(pid), 30)
+@pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGKILL])
+def test_clients_that_hang_end_with_their_parent_and_so_does_what_they_have_started(job: Job, ending: int) -> None:
+    with subprocess.Popen([sys.executable, "-c", PARENT], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as parent:
+        parent.stdin.write(pickle.dumps(replace(job, writer="broken_writer:Hanging")))
+        parent.stdin.flush()
+        client, started = (psutil.Process(int(pid)) for pid in parent.stderr.readline().split())
+        parent.send_signal(ending)
+        until("both have ended", lambda: {state(client), state(started)} <= {"gone", psutil.STATUS_ZOMBIE}, 60)

@@ -9,7 +9,7 @@ from typing import Any, Self
 from pghc.errors import ClusterError
 from pghc.plumbing.mutex import Mutex
 from pghc.topology import View
-from pghc.workload.child import await_renewal, stop_all_threads
+from pghc.workload.client_faults import await_renewal, stop_all_threads
 
 #: Seconds until it has the lock, and until its client has a new session after the pause.
 START, REJOIN = 90.0, 15.0

@@ -1,0 +1,47 @@
+"""What released programs do with the clients of a run."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from waiting import until
+
+from pghc.cluster.local.embedded import Embedded
+from pghc.workload import runs
+
+
+@pytest.mark.parametrize("writer", ["causal", "broadcast"])
+def test_a_chain_that_is_begun_during_a_run_is_judged_alone(cluster: Embedded, writer: str) -> None:
+    spans: list[tuple[int, int]] = []
+
+    def during(crew: runs.Crew) -> None:
+        until("the old chain has entries", lambda: crew.counts["ok"] > 5)
+        assert crew.begun() == []
+        crew.begin_chain()
+        spans.extend(crew.begun())
+        before = crew.counts["ok"]
+        until("the new chain has entries", lambda: crew.counts["ok"] > before + 20)
+        crew.end()
+
+    run = runs.run(cluster, writer, seconds=120, during=during)
+    [(started, ended)] = spans
+    assert run.verdict.valid, str(run.verdict)
+    answered = [event for event in run.events() if event.type == "ok"]
+    assert started < ended < min(event.time for event in answered)
+    assert 0 < run.verdict.checked["entries"] < run.appends
+
+
+def test_a_module_is_started_as_before_the_forks_were_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "echo.py").write_text(
+        "from pghc.workload.forks import split\ngiven, said = split()\nsaid.write(given.readline())\nsaid.close()\n"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    with pytest.deprecated_call():
+        from pghc.workload.forks import started
+    with started("echo", 2) as pipes:
+        for word, (given, said) in zip((b"a\n", b"b\n"), pipes, strict=True):
+            given.write(word)
+            given.flush()
+            with said:
+                assert said.read() == word
