@@ -44,6 +44,7 @@ _NAMES = {
     "pghc.lab.plots": [
         "calls",
         "causes",
+        "fork_tree",
         "happens_before",
         "inversions",
         "judgements",
@@ -112,6 +113,7 @@ if TYPE_CHECKING:
     from pghc.lab.losses import replicas_away as replicas_away
     from pghc.lab.plots import calls as calls
     from pghc.lab.plots import causes as causes
+    from pghc.lab.plots import fork_tree as fork_tree
     from pghc.lab.plots import happens_before as happens_before
     from pghc.lab.plots import inversions as inversions
     from pghc.lab.plots import judgements as judgements

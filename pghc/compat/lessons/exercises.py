@@ -283,7 +283,20 @@ def lesson10(backend: Backend, make: type[Takes]) -> str:
                         "for a number that was taken and not used. If a number is given twice, the second entry "
                         "is refused.")  # fmt: skip
         passed.append(f"{stage}: {counts['ok'] / seconds:.0f} appends per second")
+    _retry_after_another(backend, make)
     return f"Passed {'; '.join(passed)}. The judge found no number that was given twice or left out."
+
+
+def _retry_after_another(backend: Backend, make: type[Takes]) -> None:
+    """Raise `Wrong` unless an old request id gets its number again after another client has taken one."""
+    made = SequencedWriter.of(make)
+    names = backend.topology.names
+    with made(backend.view(names[0])) as one, made(backend.view(names[-1])) as other:
+        first = one.sequencer.take("a")
+        other.sequencer.take("b")
+        for writer in (one, other):
+            given = "a retry of request 'a' after another client's request 'b'"
+            expect(writer.sequencer.take("a"), first, given, "the same request id always gets the same number")
 
 
 Reports = list[tuple[str, int, int, list[int]]]

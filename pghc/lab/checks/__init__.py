@@ -1,17 +1,27 @@
 """The checks of the lessons' exercises, one module per lesson. Each takes an answer and returns a `Result`."""
 
+from pghc.lab.checks.capstone import independent_writer
 from pghc.lab.checks.causality import visible
 from pghc.lab.checks.chain import append, wrong_entries
 from pghc.lab.checks.consensus import may_continue, take_number
+from pghc.lab.checks.dead_writers import fenced_write, filling
 from pghc.lab.checks.kubernetes import last_common
+from pghc.lab.checks.lost_replies import idempotent_numbers, retries
 from pghc.lab.checks.order import may_deliver, numbered_append, wait_for
+from pghc.lab.checks.paxos import paxos_choice
 
 __all__ = [
     "append",
+    "fenced_write",
+    "filling",
+    "idempotent_numbers",
+    "independent_writer",
     "last_common",
     "may_continue",
     "may_deliver",
     "numbered_append",
+    "paxos_choice",
+    "retries",
     "take_number",
     "visible",
     "wait_for",

@@ -1,0 +1,134 @@
+"""The check of lesson 10: a writer that depends on no other writer and on no other region's primary."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import psycopg
+from kazoo.client import KazooClient
+
+from pghc.core.chain import START, Row, following
+from pghc.lab.checking import Wrong, checker
+from pghc.lab.database import Database
+from pghc.lab.interruptions import Client
+from pghc.lab.lab import Lab
+from pghc.lab.plots import fork_tree
+from pghc.lab.trials import Trials, clients_of
+
+__all__ = ["independent_writer"]
+
+Append = Callable[[psycopg.Connection[Any], KazooClient, str, str], int]
+
+#: The lesson shows the same statements
+SKIP_COPIES = """
+create function skip_copy() returns trigger language plpgsql as $$
+begin
+    perform pg_advisory_xact_lock(1);  -- one inserting transaction at a time
+    if exists (select from public.chain where chain = new) then
+        return null;
+    end if;
+    return new;
+end $$;
+create trigger skip_copy before insert on chain for each row execute function skip_copy();
+alter table chain enable always trigger skip_copy;
+"""
+
+#: By what factor an append's traffic with ZooKeeper may grow between the start and the end of the check
+GROWTH = 2
+#: How many of the last entries the figure shows
+ENTRIES_SHOWN = 8
+
+
+@checker
+def independent_writer(lab: Lab, append: Append) -> str:
+    """``append`` keeps one chain with one entry per request, amid pauses and losses and without replication."""
+    with lab.database() as db, clients_of(db) as clients:
+        db.alter(SKIP_COPIES)
+        asked_in: dict[str, set[str]] = {}
+
+        def call(client: Client, request: str) -> object:
+            asked_in.setdefault(request, set()).add(client.region)
+            return append(client.connection, client.zk, client.region, request)
+
+        def examine(client: Client, request: str, number: int) -> None:
+            _one_chain(db)
+            _has_entry(db, client.region, number, asked_in[request])
+
+        trials = Trials(clients, call, examine)
+        with _stage(db, "1, no faults"):
+            early = _traffic(trials, clients[0])
+            trials.together(rounds=2)
+        with db.hold():
+            with _stage(db, "2, no replication"):
+                trials.in_turn(*clients, *clients)
+                trials.together(rounds=2)
+            with _stage(db, "3, retries"):
+                trials.again()
+                trials.lost()
+            with _stage(db, "4, pauses"):
+                trials.paused()
+        with _stage(db, "5, a longer chain"):
+            late = _traffic(trials, clients[0])
+            _all_equal(db, len(trials.answers))
+            if late > GROWTH * early:
+                raise Wrong(f"An append exchanged {early} bytes with ZooKeeper at first, and now it needs {late}.")
+    return (
+        f"All five stages are passed. {len(trials.answers)} requests have one entry each in one chain, despite "
+        f"{trials.interruptions} pauses and losses. An append exchanged {early} bytes at first and {late} in the end."
+    )
+
+
+@contextmanager
+def _stage(db: Database, name: str) -> Iterator[None]:
+    """Add the stage and a figure of the reader's chain to a complaint."""
+    try:
+        yield
+    except Wrong as wrong:
+        rows = _entries(db)
+        first = max(1, rows[-1].zk_id - ENTRIES_SHOWN + 1) if rows else 1
+        picture = fork_tree(rows, first, nodes=db.regions) if rows else None
+        raise Wrong(f"Stage {name}. {wrong}", picture) from wrong
+
+
+def _traffic(trials: Trials, client: Client) -> int:
+    """The bytes of an append in a region that is up to date. It is the least of three, as the first catches up."""
+    amounts = []
+    for _ in range(3):
+        before = client.traffic_bytes
+        trials.in_turn(client)
+        amounts.append(client.traffic_bytes - before)
+    return min(amounts)
+
+
+def _entries(db: Database) -> list[Row]:
+    """The different entries of all regions, in order."""
+    query = "select zk_id, node_id, hash from chain"
+    return sorted({Row(*row) for region in db.regions for row in db[region].execute(query)})
+
+
+def _one_chain(db: Database) -> None:
+    last = START
+    for row in _entries(db):
+        if row.zk_id == last.zk_id:
+            both = " and ".join(f"{each.hash[:4]} of {each.node_id}" for each in (last, row))
+            raise Wrong(f"The chain forks: number {row.zk_id} has the entries {both}.")
+        if row != following(last, row.node_id):
+            raise Wrong(f"The hash of entry {row.zk_id} does not link it to entry {row.zk_id - 1}.")
+        last = row
+
+
+def _has_entry(db: Database, region: str, number: int, asked_in: set[str]) -> None:
+    found = db[region].execute("select node_id from chain where zk_id = %s", [number]).fetchone()
+    if not found:
+        raise Wrong(f"You returned {number} in {region}, but its primary does not have that entry.")
+    if found[0] not in asked_in:
+        raise Wrong(f"Entry {number} names {found[0]}, but its request was made in {' and '.join(sorted(asked_in))}.")
+
+
+def _all_equal(db: Database, requests: int) -> None:
+    if not (arrival := db.settle()):
+        raise Wrong(f"The regions do not catch up: {arrival}")
+    if (entries := len(_entries(db))) != requests:
+        raise Wrong(f"The chain has {entries} entries for {requests} requests.")

@@ -1,0 +1,134 @@
+"""The checks of lesson 08: filling the number of another writer, and a write that is fenced."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future, wait
+from contextlib import ExitStack, closing
+from functools import partial
+from typing import Any, TypeVar
+
+import psycopg
+from kazoo.client import KazooClient
+
+from pghc.core.chain import START, Row, following
+from pghc.errors import raised
+from pghc.lab.checking import Wrong, checker
+from pghc.lab.database import Database
+from pghc.lab.lab import Lab
+from pghc.lab.threads import in_thread
+
+__all__ = ["fenced_write", "filling"]
+
+T = TypeVar("T")
+Connection = psycopg.Connection[Any]
+Fill = Callable[[Mapping[str, Connection], KazooClient, str, int], object]
+Write = Callable[[Connection, int, str], object]
+
+ANSWER_SECONDS = 20.0
+INSERT = "insert into chain values (%s, %s, %s)"
+NOTICE = "create table notice (id int primary key, body text, token bigint); insert into notice values (1, '', 0)"
+
+
+@checker
+def filling(lab: Lab, fill: Fill) -> str:
+    """``fill`` lets the chain continue, whether the owner of the number is dead, slow or about to commit."""
+    with lab.database() as db, ExitStack() as stack:
+        primaries = {region: stack.enter_context(closing(db.connect(region))) for region in db.regions}
+
+        def take(owner: str, filler: str) -> Callable[[], object]:
+            """Give ``owner`` the next number. Returns the reader's call that fills it from ``filler``."""
+            zk = db.zookeeper(filler)
+            number = int(zk.create("/numbers/n-", owner.encode(), sequence=True, makepath=True)[-10:]) + 1
+            return partial(fill, primaries, zk, filler, number)
+
+        last = START
+        for filler, owner in zip(db.regions, [*db.regions[1:], db.regions[0]], strict=True):
+            last = _late_owner(db, following(last, owner), last, filler, take(owner, filler))
+        filler = db.regions[0]
+        owner = db.regions[-1]
+        story = f"{owner} has inserted entry {last.zk_id + 1} and commits while {filler} fills it."
+        with db[owner].transaction():
+            db[owner].execute(INSERT, following(last, owner))
+            running = in_thread(take(owner, filler))
+            _until_blocked(db[owner], primaries[owner], running)
+        _result(running, story)
+        _next_entry(db, last, story)
+    return "A dead owner stops no region, a late owner is refused, and an owner that was faster keeps its entry."
+
+
+def _late_owner(db: Database, entry: Row, last: Row, filler: str, fill: Callable[[], object]) -> Row:
+    """The entry that ``fill`` made after ``last``, while the owner of ``entry`` heard nothing of other regions."""
+    owner = entry.node_id
+    story = f"{owner} takes number {entry.zk_id} and stalls. {filler} fills it while replication to {owner} lags."
+    with db.hold(target=owner):
+        _result(in_thread(fill), story)
+        if not any(len(chain) > last.zk_id for chain in _chains(db).values()):
+            raise Wrong(f"{story} No primary has entry {entry.zk_id} afterwards.")
+        if db[owner].execute(f"{INSERT} on conflict do nothing", entry).rowcount:
+            raise Wrong(f"{story} Then {owner} wakes up and commits, too. Which primary key could have refused it?")
+    return _next_entry(db, last, story)
+
+
+def _next_entry(db: Database, last: Row, story: str) -> Row:
+    """The one entry after ``last`` that all regions have."""
+    if not (arrival := db.settle()):
+        raise Wrong(f"{story} Several primaries have inserted the entry, so replication has stopped: {arrival}")
+    added = _chains(db)[db.regions[0]][last.zk_id :]
+    if len(added) != 1 or added[0] != following(last, added[0].node_id):
+        raise Wrong(f"{story} You added {added}, but the chain needs one entry that links to the hash {last.hash!r}.")
+    return added[0]
+
+
+def _chains(db: Database) -> dict[str, list[Row]]:
+    query = "select zk_id, node_id, hash from chain order by zk_id"
+    return {region: [Row(*row) for row in db[region].execute(query)] for region in db.regions}
+
+
+@checker
+def fenced_write(lab: Lab, write: Write) -> str:
+    """``write`` refuses a token that is older than the newest one that has written, also in a race."""
+    with lab.database(NOTICE) as db, closing(db.connect(db.regions[0])) as connection:
+        rival = db[db.regions[0]]
+        accepted: list[int] = []
+        body = ""
+        for step, token in enumerate([1, 1, 5, 3, 4, 5, 12, 9]):
+            story = f"After writes with the tokens {accepted} comes one with token {token}."
+            text = f"write {step + 1}"
+            found = _result(in_thread(partial(write, connection, token, text)), story)
+            allowed = token >= max(accepted, default=0)
+            if allowed:
+                accepted.append(token)
+                body = text
+            _compare(rival, story, found, allowed, body)
+        story = "Token 20 has written, and commits while a write with token 15 is under way."
+        with rival.transaction():
+            write(rival, 20, "newer")
+            running = in_thread(partial(write, connection, 15, "older"))
+            _until_blocked(rival, connection, running)
+        _compare(rival, story, _result(running, story), False, "newer")
+    return "A holder can write many times. Once its successor has written, its writes change nothing."
+
+
+def _compare(connection: Connection, story: str, found: object, allowed: bool, body: str) -> None:
+    stored = [text for (text,) in connection.execute("select body from notice")]
+    if found is None or bool(found) != allowed or stored != [body]:
+        should = f"It should be {'accepted' if allowed else 'refused'}, with {body!r} as the body."
+        raise Wrong(f"{story} {should} You return {found!r}, and the table has {', '.join(map(repr, stored))}.")
+
+
+def _until_blocked(holder: Connection, waiter: Connection, running: Future[Any]) -> None:
+    """Wait until the reader's call waits for a lock, or has ended."""
+    deadline = time.monotonic() + ANSWER_SECONDS
+    while time.monotonic() < deadline and not wait([running], 0.02).done:
+        if holder.execute("select unnest(pg_blocking_pids(%s))", [waiter.info.backend_pid]).fetchone():
+            return
+
+
+def _result(running: Future[T], story: str) -> T:
+    if not wait([running], ANSWER_SECONDS).done:
+        raise Wrong(f"{story} Your function did not return within {ANSWER_SECONDS:g} s.")
+    if error := running.exception():
+        raise Wrong(f"{story} Your function raised {raised(error)}.")
+    return running.result()

@@ -1,0 +1,83 @@
+"""The check of lesson 09: a search through the runs of single-decree Paxos with the reader's choice of value.
+
+A server refuses an older leader once it has promised a newer one. So every run is equivalent to one in which the
+leaders act in the order of their epochs and some messages are lost, and only such runs are searched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import combinations, permutations
+from typing import NamedTuple
+
+from pghc.lab.checking import Wrong, checker
+
+__all__ = ["paxos_choice"]
+
+#: The epoch and the value that a server has accepted last
+Accepted = tuple[int, str | None]
+Choose = Callable[[list[Accepted], str], object]
+
+WISHES = ("tea", "coffee", "water", "juice")
+
+
+class State(NamedTuple):
+    """What each server has accepted, the value that a quorum has decided, and the steps that led here."""
+
+    servers: dict[str, Accepted]
+    decided: str | None
+    story: str
+
+
+@checker
+def paxos_choice(choose: Choose) -> str:
+    """``choose`` keeps agreement and validity, whichever servers each of four leaders reaches."""
+    searched = sum(_search(choose, names, wishes) for names in ("abc", "abcde") for wishes in (WISHES, WISHES[::-1]))
+    return f"Agreement and validity hold in all {searched:,} states that four leaders reach with three or five servers."
+
+
+def _search(choose: Choose, names: str, wishes: Sequence[str]) -> int:
+    """The number of different states."""
+    states = [State(dict.fromkeys(names, (0, None)), None, f"The servers are {', '.join(names)}.")]
+    searched = 0
+    for epoch in range(1, len(wishes) + 1):
+        different: dict[object, State] = {}
+        for state in states:
+            for after in _after_leader(choose, state, wishes[:epoch]):
+                # States that differ only in the names of the servers have the same future
+                different.setdefault((after.decided, *sorted(after.servers.values())), after)
+        states = list(different.values())
+        searched += len(states)
+    return searched
+
+
+def _after_leader(choose: Choose, state: State, wishes: Sequence[str]) -> Iterator[State]:
+    """Each state that the leader with the last of ``wishes`` can leave behind."""
+    epoch = len(wishes)
+    quorum = len(state.servers) // 2 + 1
+    for value, story in _proposals(choose, state, wishes, quorum).items():
+        for size in range(len(state.servers) + 1):
+            for reached in combinations(state.servers, size):
+                decides = size >= quorum
+                told = f"{story} It reaches {', '.join(reached) or 'no server'}"
+                told += f", so {value} is decided." if decides else " and dies."
+                if decides and state.decided not in (None, value):
+                    raise Wrong(f"Agreement is broken: both {state.decided} and {value} are decided. {told}")
+                servers = state.servers | dict.fromkeys(reached, (epoch, value))
+                yield State(servers, value if decides else state.decided, told)
+
+
+def _proposals(choose: Choose, state: State, wishes: Sequence[str], quorum: int) -> dict[str, str]:
+    """Each value that the leader proposes for some quorum's answers, with the story up to then."""
+    proposals: dict[str, str] = {}
+    for asked in permutations(state.servers, quorum):
+        answers = [state.servers[name] for name in asked]
+        value = choose(list(answers), wishes[-1])
+        heard = f"Leader {len(wishes)} wants {wishes[-1]}, hears {answers} from {', '.join(asked)}"
+        story = f"{state.story} {heard}, and proposes {value!r}."
+        if value is None:
+            raise Wrong(f"Termination is broken: a leader with a quorum must propose a value. {story}")
+        if not isinstance(value, str) or value not in wishes:
+            raise Wrong(f"Validity is broken: no leader has wanted {value!r}. {story}")
+        proposals.setdefault(value, story)
+    return proposals

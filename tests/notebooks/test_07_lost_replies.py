@@ -1,0 +1,164 @@
+"""Lesson 07 shows what its text says, and its checks tell right answers from wrong ones."""
+
+import pytest
+from lessons_run import Lesson
+
+LESSON = "07-lost-replies"
+
+#: Every attempt creates a node, and only the first node of each request counts
+FIRST_NODE_COUNTS = """
+def take_number(zk, request_id):
+    zk.create(f"/log/{request_id}-", sequence=True, makepath=True)
+    names = sorted(zk.get_children("/log"), key=lambda name: name[-10:])
+    return list(dict.fromkeys(name[:-11] for name in names)).index(request_id) + 1
+"""
+
+ONLY_THE_LAST = """
+import json
+from contextlib import suppress
+from kazoo.exceptions import BadVersionError, NodeExistsError
+
+def take_number(zk, request_id):
+    with suppress(NodeExistsError):
+        zk.create("/last", b'[0, ""]')
+    while True:
+        data, stat = zk.get("/last")
+        number, owner = json.loads(data)
+        if owner == request_id:
+            return number
+        with suppress(BadVersionError):
+            zk.set("/last", json.dumps([number + 1, request_id]).encode(), version=stat.version)
+            return number + 1
+"""
+
+LOOK_THEN_CREATE = """
+def take_number(zk, request_id):
+    zk.ensure_path("/log")
+    zk.sync("/log")
+    mine = [name for name in zk.get_children("/log") if name[:-11] == request_id]
+    return int((mine[0] if mine else zk.create(f"/log/{request_id}-", sequence=True))[-10:]) + 1
+"""
+
+BLIND_RETRY = """
+from kazoo.exceptions import ConnectionLoss
+
+def take_number(zk, request_id):
+    zk.ensure_path("/log")
+    zk.sync("/log")
+    mine = [name for name in zk.get_children("/log") if name[:-11] == request_id]
+    while not mine:
+        try:
+            mine = [zk.create(f"/log/{request_id}-", sequence=True)]
+        except ConnectionLoss:
+            pass
+    return int(mine[0][-10:]) + 1
+"""
+
+COLLECTS_ERRORS = """
+from uuid import uuid4
+
+def retry(send, tries):
+    request_id = uuid4().hex
+    errors = []
+    while len(errors) < tries:
+        try:
+            return send(request_id)
+        except (NotCommitted, MaybeCommitted) as error:
+            errors.append(type(error))
+    raise MaybeCommitted("unknown") if MaybeCommitted in errors else NotCommitted("failed")
+"""
+
+
+def test_a_request_that_timed_out_takes_effect_before_or_after_the_time_out(lesson: Lesson) -> None:
+    assert "The client has timed out" in lesson.shows("reply-held")
+    assert lesson.value("first") == "before the time-out"
+    assert "The client has timed out" in lesson.shows("request-held")
+    assert "It was: after the time-out" in lesson.shows("request-held")
+
+
+def test_compare_and_set_cures_duplicates_and_lost_replies_leave_gaps(lesson: Lesson) -> None:
+    plain, careful, lossy = lesson.value("list(given.values())")
+    assert len(set(plain)) < len(plain)
+    assert careful == list(range(1, 13))
+    assert len(set(lossy)) == 12 < max(lossy)
+    assert lesson.has_figure("figure")
+
+
+def test_a_comment_that_is_sent_twice_is_stored_once(lesson: Lesson) -> None:
+    shown = lesson.shows("exactly-once")
+    assert "us-east inserts rows: 1" in shown
+    assert "ap-south inserts rows: 0" in shown
+    assert shown.count("has [('Alice', 'Lunch?')]") == 3
+
+
+def test_right_sequencers_are_green(lesson: Lesson) -> None:
+    for code in (lesson.solution("take-number"), FIRST_NODE_COUNTS):
+        said = lesson.answer("take-number", code)
+        assert said.startswith("GREEN"), said
+
+
+@pytest.mark.parametrize(
+    ("code", "complaint", "trial"),
+    [
+        (ONLY_THE_LAST, "One request has two numbers", "gets"),
+        (LOOK_THEN_CREATE, "One request has two numbers", "is paused after zk.get_children"),
+        (BLIND_RETRY, "No request has number", "loses the reply of zk.create"),
+    ],
+    ids=["only the last request", "look, then create", "blind retry"],
+)
+def test_a_wrong_sequencer_is_red_with_its_run(lesson: Lesson, code: str, complaint: str, trial: str) -> None:
+    said = lesson.answer("take-number", code)
+    assert said.startswith(f"RED: {complaint}"), said
+    assert trial in said
+    assert "Your run:" in said
+
+
+def test_a_write_without_the_version_is_red(lesson: Lesson) -> None:
+    said = lesson.mistake("take-number", ", version=stat.version", "")
+    assert said.startswith(("RED: Two requests have one number", "RED: One request has two numbers")), said
+
+
+def test_right_retries_are_green(lesson: Lesson) -> None:
+    for code in (lesson.solution("retry"), COLLECTS_ERRORS):
+        said = lesson.answer("retry", code)
+        assert said.startswith("GREEN"), said
+
+
+@pytest.mark.parametrize(
+    ("part", "instead", "complaint"),
+    [
+        ("send(request_id)", "send(str(uuid4()))", "it may commit twice"),
+        ("str(uuid4())", "'mine'", "Two calls of retry used the id"),
+        ("failure = error", "raise", "You give up"),
+        ("failure or error", "error", "NotCommitted instead of MaybeCommitted"),
+        ("raise failure", "return None", "None instead of NotCommitted"),
+        ("range(tries)", "range(tries + 1)", "once more"),
+    ],
+)
+def test_a_wrong_retry_is_red_for_its_reason(lesson: Lesson, part: str, instead: str, complaint: str) -> None:
+    said = lesson.mistake("retry", part, instead)
+    assert said.startswith("RED"), said
+    assert complaint in said
+
+
+def test_the_check_of_the_released_lesson_also_retries_an_old_request(lesson: Lesson) -> None:
+    lesson.run(FIRST_NODE_COUNTS)
+    lesson.run("""
+from contextlib import suppress
+from pghc import exercises
+
+class OnlyTheLast:
+    def __init__(self, client, folder):
+        self.client = client
+        client.chroot = folder
+        self.last = {}
+
+    def take(self, request_id):
+        self.last = {request_id: self.last.get(request_id, uuid4().hex)}
+        while True:
+            with suppress(ConnectionLoss):
+                return take_number(self.client, self.last[request_id])
+
+said = repr(exercises.lesson10(lab.backend, OnlyTheLast))
+""")
+    assert lesson.value("said").startswith("RED: For a retry of request 'a'"), lesson.value("said")

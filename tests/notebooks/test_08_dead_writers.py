@@ -1,0 +1,95 @@
+"""Lesson 08 shows what its text says, and its checks tell right answers from wrong ones."""
+
+import pytest
+from lessons_run import Lesson
+
+LESSON = "08-dead-writers"
+
+INSERT = 'primaries[owner].execute("insert into chain values (%s, %s, %s) on conflict do nothing", entry)'
+
+#: The entry names the filler, which is as safe
+OWN_NAME = """
+def fill(primaries, zk, node_id, number):
+    there = primaries[zk.get(f"/numbers/n-{number - 1:010d}")[0].decode()]
+    entry = [number, node_id, link(number, node_id, wait_for(there, number - 1))]
+    try:
+        there.execute("insert into chain values (%s, %s, %s)", entry)
+    except psycopg.errors.UniqueViolation:
+        pass
+"""
+
+ROW_LOCK = """
+def fenced_write(connection, token, body):
+    with connection.transaction():
+        if token < connection.execute("select token from notice for update").fetchone()[0]:
+            return False
+        connection.execute("update notice set body = %s, token = %s", [body, token])
+        return True
+"""
+
+
+def test_an_empty_number_stops_every_region(lesson: Lesson) -> None:
+    assert "Bob has number 2 and gives up" in lesson.shows("stall")
+    assert "Carol has number 3 and gives up" in lesson.shows("stall")
+
+
+def test_filling_at_ones_own_primary_strands_the_comment_of_a_slow_writer(lesson: Lesson) -> None:
+    assert "It was: only us-east" in lesson.shows("slow")
+
+
+def test_filling_at_the_owners_primary_refuses_the_slow_writer(lesson: Lesson) -> None:
+    assert "Alice is refused" in lesson.shows("filled")
+    assert lesson.shows("filled").count("[('Bob', 'Hello')]") == 3
+
+
+def test_the_paused_holder_overwrites_its_successor_whose_token_is_larger(lesson: Lesson) -> None:
+    assert "Bob still holds the lock: True" in lesson.shows("wakes")
+    assert "It was: by Alice" in lesson.shows("wakes")
+    assert lesson.value("tokens['Alice'] < tokens['Bob']") is True
+
+
+def test_a_token_favours_the_latest_holder_and_a_version_the_first_writer(lesson: Lesson) -> None:
+    assert lesson.value("[[*key, row['notice']] for key, row in rows.items()]") == [
+        ["fencing token", "Bob first", "by Bob"],
+        ["fencing token", "Alice first", "by Bob"],
+        ["compare-and-set", "Bob first", "by Bob"],
+        ["compare-and-set", "Alice first", "by Alice"],
+    ]
+
+
+@pytest.mark.parametrize(("exercise_name", "other"), [("fill", OWN_NAME), ("fence", ROW_LOCK)], ids=["fill", "fence"])
+def test_right_answers_are_green(lesson: Lesson, exercise_name: str, other: str) -> None:
+    for code in (lesson.solution(exercise_name), other):
+        said = lesson.answer(exercise_name, code)
+        assert said.startswith("GREEN"), said
+
+
+@pytest.mark.parametrize(
+    ("part", "instead", "complaint"),
+    [
+        ("primaries[owner]", "primaries[node_id]", "wakes up and commits, too"),
+        (INSERT, f"for owner in [node_id, owner]: {INSERT}", "replication has stopped"),
+        (" on conflict do nothing", "", "raised UniqueViolation"),
+        ("{owner}{previous}", "{owner}", "links to the hash"),
+    ],
+    ids=["own primary", "several primaries", "the owner was faster", "no link"],
+)
+def test_a_wrong_fill_is_red_for_its_reason(lesson: Lesson, part: str, instead: str, complaint: str) -> None:
+    said = lesson.mistake("fill", part, instead)
+    assert said.startswith("RED"), said
+    assert complaint in said
+
+
+def test_refusing_the_same_holder_is_red(lesson: Lesson) -> None:
+    said = lesson.mistake("fence", "token <= %s", "token < %s")
+    assert said.startswith("RED: After writes with the tokens [1] comes one with token 1"), said
+
+
+def test_forgetting_the_token_is_red(lesson: Lesson) -> None:
+    said = lesson.mistake("fence", "[body, token, token]", "[body, 0, token]")
+    assert "token 3. It should be refused" in said
+
+
+def test_a_comparison_between_two_statements_is_red(lesson: Lesson) -> None:
+    said = lesson.answer("fence", ROW_LOCK.replace(" for update", ""))
+    assert said.startswith("RED: Token 20 has written"), said

@@ -1,0 +1,64 @@
+"""Lesson 09 shows what its text says, and its check tells right answers from wrong ones."""
+
+import re
+
+import pytest
+from lessons_run import Lesson
+
+LESSON = "09-paxos"
+
+
+def choosing(expression: str) -> str:
+    return f"""
+def choose(answers, wanted):
+    accepted = [answer for answer in answers if answer[1]]
+    values = [value for _, value in accepted]
+    return {expression}
+"""
+
+
+def test_promises_stop_a_slow_leader(lesson: Lesson) -> None:
+    assert re.findall(r"decides: (\w+)", lesson.shows("obedient")) == ["coffee", "tea"]
+    assert re.findall(r"decides: (\w+)", lesson.shows("server")) == ["coffee", "None"]
+
+
+def test_a_decision_survives_its_leader_only_with_the_rule_of_the_exercise(lesson: Lesson) -> None:
+    assert "leader 1 decides: tea" in lesson.shows("dead")
+    assert "It was: coffee" in lesson.shows("dead")
+    assert "['tea', 'tea', 'tea']" in lesson.shows("complete")
+
+
+def test_two_impatient_leaders_decide_nothing_until_one_is_left_alone(lesson: Lesson) -> None:
+    assert "It was: none" in lesson.shows("duel")
+    assert re.search("left alone, and decides: (tea|coffee)", lesson.shows("duel"))
+
+
+def test_a_new_leader_of_zookeeper_has_a_larger_epoch_and_the_old_decisions(lesson: Lesson) -> None:
+    _, before, after = map(int, re.findall(r"epoch (\d+)", lesson.shows("epochs")))
+    assert before < after
+    assert "['one', 'three', 'two']" in lesson.shows("epochs")
+
+
+def test_right_answers_are_green(lesson: Lesson) -> None:
+    for code in (lesson.solution("choose"), choosing("sorted(accepted)[-1][1] if accepted else wanted")):
+        said = lesson.answer("choose", code)
+        assert said.startswith("GREEN"), said
+
+
+@pytest.mark.parametrize(
+    ("expression", "broken"),
+    [
+        ("wanted", "Agreement"),
+        ("values[0] if values else wanted", "Agreement"),
+        ("min(accepted)[1] if values else wanted", "Agreement"),
+        ("max(values, default=wanted)", "Agreement"),
+        ("max(accepted, key=lambda each: (values.count(each[1]), each[0]))[1] if values else wanted", "Agreement"),
+        ("'tea'", "Validity"),
+        ("None if values else wanted", "Termination"),
+    ],
+    ids=["own", "first", "oldest", "largest", "most frequent, then newest", "constant", "gives up"],
+)
+def test_a_wrong_choice_is_red_with_a_run_that_breaks_consensus(lesson: Lesson, expression: str, broken: str) -> None:
+    said = lesson.answer("choose", choosing(expression))
+    assert said.startswith(f"RED: {broken} is broken"), said
+    assert "Leader 1 wants" in said

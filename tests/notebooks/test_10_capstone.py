@@ -1,0 +1,126 @@
+"""Lesson 10 shows what its text says, and each stage of its check finds a typical mistake."""
+
+import pytest
+from lessons_run import Lesson
+
+from pghc.lab.checks.capstone import SKIP_COPIES
+
+LESSON = "10-capstone"
+
+#: Without a transaction: each writer records the request of an entry before it inserts the row
+HELPING = """
+from contextlib import suppress
+from kazoo.exceptions import NodeExistsError
+
+def append(connection, zk, node_id, request_id):
+    while True:
+        last, previous = last_entry(connection)
+        if zk.exists(f"/{last + 1}"):
+            owner, request = zk.get(f"/{last + 1}")[0].decode().split()
+            if not zk.exists(f"/{request}"):
+                with suppress(NodeExistsError):
+                    zk.create(f"/{request}", str(last + 1).encode())
+            entry = [last + 1, owner, link(last + 1, owner, previous)]
+            connection.execute("insert into chain values (%s, %s, %s)", entry)
+            continue
+        zk.sync("/")
+        if not zk.exists(f"/{request_id}"):
+            with suppress(NodeExistsError):
+                zk.create(f"/{last + 1}", f"{node_id} {request_id}".encode())
+        elif (number := int(zk.get(f"/{request_id}")[0])) <= last:
+            return number
+"""
+
+#: The list of lesson 07, which is right but grows
+ONE_LIST = """
+import json
+from contextlib import suppress
+from kazoo.exceptions import BadVersionError, NodeExistsError
+
+def append(connection, zk, node_id, request_id):
+    if not zk.exists("/log"):
+        with suppress(NodeExistsError):
+            zk.create("/log", b"{}")
+    while request_id not in (log := json.loads((read := zk.get("/log"))[0])):
+        with suppress(BadVersionError):
+            zk.set("/log", json.dumps(log | {request_id: node_id}).encode(), version=read[1].version)
+    last, previous = last_entry(connection)
+    for number, owner in list(enumerate(log.values(), 1))[last:]:
+        previous = link(number, owner, previous)
+        connection.execute("insert into chain values (%s, %s, %s)", [number, owner, previous])
+    return list(log).index(request_id) + 1
+"""
+
+#: Claims a number and records the request in two steps
+TWO_STEPS = """
+from contextlib import suppress
+from kazoo.exceptions import NodeExistsError
+
+def append(connection, zk, node_id, request_id):
+    zk.sync("/")
+    while not (number := read(zk, f"/request-{request_id}")):
+        last = catch_up(connection, zk)
+        with suppress(NodeExistsError):
+            zk.create(f"/entry-{last + 1}", node_id.encode())
+            zk.create(f"/request-{request_id}", str(last + 1).encode())
+    catch_up(connection, zk)
+    return int(number)
+"""
+
+#: Relies on a lock between its look at the request and its claim
+LOCK_ALONE = """
+def append(connection, zk, node_id, request_id):
+    with zk.Lock("/lock"):
+        if not (number := read(zk, f"/request-{request_id}")):
+            number = catch_up(connection, zk) + 1
+            claim = zk.transaction()
+            claim.create(f"/entry-{number}", node_id.encode())
+            claim.create(f"/request-{request_id}", str(number).encode())
+            claim.commit()
+    catch_up(connection, zk)
+    return int(number)
+"""
+
+
+def test_the_first_try_forks_although_each_append_has_its_own_number(lesson: Lesson) -> None:
+    assert lesson.value("numbers") == [3, 4, 5, 6]
+    assert "The chain forks at 3" in lesson.shows("fork")
+    assert lesson.has_figure("fork")
+    assert "It was: two entries claim one place" in lesson.shows("outcome")
+
+
+def test_the_check_uses_the_trigger_that_the_lesson_shows(lesson: Lesson) -> None:
+    assert SKIP_COPIES in lesson.source("schema")
+
+
+def test_the_model_solution_is_green(lesson: Lesson) -> None:
+    said = lesson.answer("append", lesson.solution("append"))
+    assert said.startswith("GREEN"), said
+
+
+@pytest.mark.slow
+def test_a_writer_that_needs_no_transaction_is_green(lesson: Lesson) -> None:
+    said = lesson.answer("append", HELPING)
+    assert said.startswith("GREEN"), said
+
+
+def test_the_first_try_is_red_and_its_fork_is_drawn(lesson: Lesson) -> None:
+    said = lesson.answer("append", "append = impatient")
+    assert "The chain forks: number" in said
+    assert "Your run: The chain forks" in said
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("code", "stage", "complaint"),
+    [
+        (TWO_STEPS, 3, "No request has number"),
+        (LOCK_ALONE, 4, "Its session expires"),
+        (ONE_LIST, 5, "bytes with ZooKeeper at first"),
+    ],
+    ids=["two steps", "a lock alone", "one list"],
+)
+def test_a_typical_mistake_is_red_in_its_stage(lesson: Lesson, code: str, stage: int, complaint: str) -> None:
+    said = lesson.answer("append", lesson.solution("append") + code)
+    assert said.startswith(f"RED: Stage {stage},"), said
+    assert complaint in said
