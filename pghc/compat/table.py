@@ -254,6 +254,7 @@ MOVED: dict[str, dict[str, str]] = {
     "pghc.lab.exercises": {REST: "pghc.compat.lessons.exercises"},
     "pghc.lab.judging": {REST: "pghc.compat.lessons.judging"},
     "pghc.lab.leases": {REST: "pghc.compat.lessons.leases"},
+    "pghc.lab.plots.spacetime": {"comeback": "pghc.lab.plots.losses"},
     "pghc.lab.repair": {REST: "pghc.compat.lessons.repair"},
     "pghc.lab.seats": {REST: "pghc.compat.lessons.seats"},
     "pghc.lab.sessions": {REST: "pghc.compat.lessons.sessions"},

@@ -113,11 +113,21 @@ class Kept:
 
     @property
     def strongest(self) -> str:
-        """The strongest result, one of `ANSWERS`."""
+        """The class of the history, one of `ANSWERS`. `summary` also says which session guarantees hold."""
         for model in MODELS:
             if model not in self.broken:
                 return model
         return "only session guarantees" if self.guarantees else "none"
+
+    @property
+    def summary(self) -> str:
+        """The strongest model that holds. Without one, the session guarantees that were kept and broken."""
+        if self.strongest in MODELS:
+            return self.strongest
+        broken = [name for name in GUARANTEES if name in self.broken]
+        parts = [f"keeps only {_listed(self.guarantees)}"] if self.guarantees else []
+        parts += [f"breaks {_listed(broken)}"] if broken else []
+        return "; ".join(parts) or "none"
 
     @property
     def guarantees(self) -> tuple[Guarantee, ...]:
@@ -132,19 +142,23 @@ class Kept:
 
     def __str__(self) -> str:
         why = f"; {self.why_no_more}" if self.why_no_more else ""
-        return f"{self.strongest}{why}"
+        return f"{self.summary}{why}"
 
     def _repr_pretty_(self, printer: Any, _cycle: bool) -> None:
         printer.text(str(self))
 
     def _repr_html_(self) -> str:
         rows = "".join(f"<tr>{_cells(name, self._said(name))}</tr>" for name in (*MODELS, *GUARANTEES))
-        return f"<p><b>{self.strongest}</b></p><table>{rows}</table>"
+        return f"<p><b>{self.summary}</b></p><table>{rows}</table>"
 
     def _said(self, name: str) -> str:
         if contradiction := self.broken.get(name):
             return f"✗ {contradiction.explanation}"
         return "✓" if self.bound.get(name, 1) else "✓ (it never applied)"
+
+
+def _listed(names: Sequence[str]) -> str:
+    return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} and {names[-1]}"
 
 
 def _cells(*texts: str) -> str:

@@ -157,6 +157,14 @@ def test_what_the_literature_has_a_name_for_gets_its_place(name: str) -> None:
     assert decide(story(text)).strongest == answer
 
 
+def test_a_history_without_a_model_names_the_guarantees_that_it_kept_and_broke() -> None:
+    kept = decide(story("p + a, q : a, q : a, p :"))
+    assert kept.summary == "keeps only monotonic reads; breaks read your writes"
+    assert str(kept).startswith(kept.summary)
+    assert decide(story("p + a, p :, q : a, q :")).summary == "breaks read your writes and monotonic reads"
+    assert decide(story("p + a, q :")).summary == "sequentially consistent"
+
+
 def test_calls_that_overlap_may_stand_in_either_order() -> None:
     append, read = Operation("p", "append", ("a",), 0, 10), Operation("q", "read", (), 5, 7)
     assert decide([append, read]).strongest == "linearizable"

@@ -19,10 +19,20 @@ from pghc.compat.lessons.kubernetes import lesson16 as lesson16
 from pghc.errors import BadInput, Conflict, Indefinite, PghcError, Unavailable, raised
 from pghc.lab.checking import Wrong, checker, expect, unwritten
 from pghc.lab.checks import causality, consensus
+from pghc.lab.checks.clocks import MERGES as MERGES
+from pghc.lab.checks.clocks import STANDS as STANDS
+from pghc.lab.checks.clocks import Clock as Clock
+from pghc.lab.checks.clocks import vector_clocks
+from pghc.lab.checks.lost_disks import Reports as Reports
+from pghc.lab.checks.lost_disks import truncation
+from pghc.lab.checks.price import least_latency
 from pghc.topology import View
-from pghc.verify.clocks import join, precedes
 from pghc.verify.promises import GUARANTEES, Operation, broken_guarantees
 from pghc.writers import Writer
+
+lesson08 = least_latency
+lesson11 = truncation
+lesson12 = vector_clocks
 
 Comment = dict[str, str | None]
 
@@ -210,34 +220,6 @@ def lesson07(append_once: Callable[[Callable[[str], Row], Callable[[], str], int
 
 
 @checker
-def lesson08(least_ms: Callable[[str, str, Sequence[str], Callable[[str, str], float]], float]) -> str:
-    """`least_ms` adds the way to the leader, the round trip to the quorum, and the way back."""
-    one_way = {("us", "eu"): 40.0, ("eu", "ap"): 65.0, ("us", "ap"): 95.0, ("ap", "au"): 50.0, ("us", "au"): 100.0,
-               ("eu", "au"): 120.0, ("us", "br"): 60.0, ("eu", "br"): 95.0, ("ap", "br"): 150.0,
-               ("au", "br"): 160.0}  # fmt: skip
-
-    def delay(a: str, b: str) -> float:
-        return 0.0 if a == b else one_way.get((a, b), one_way.get((b, a), 0.0))
-
-    def right(region: str, leader: str, regions: Sequence[str]) -> float:
-        trips = sorted(2 * delay(leader, other) for other in regions if other != leader)
-        followers = len(regions) // 2
-        return delay(region, leader) + (trips[followers - 1] if followers else 0.0) + delay(leader, region)
-
-    for regions in (("us", "eu", "ap"), ("us", "eu", "ap", "au", "br"), ("us",)):
-        for leader in regions:
-            for region in regions:
-                found: object = least_ms(region, leader, regions, delay)
-                expected = right(region, leader, regions)
-                if not isinstance(found, int | float) or abs(found - expected) > 0.01:
-                    raise Wrong(f"From {region}, with the leader in {leader} and servers in {', '.join(regions)}, your "
-                                f"answer is {found} ms, it should be {expected:g} ms. The way to the leader and back "
-                                f"takes {2 * delay(region, leader):g} ms. The leader also waits for the nearest "
-                                f"other servers, here {len(regions) // 2}.")  # fmt: skip
-    return "Right for one, three and five servers. Compare it with the measurement below."
-
-
-@checker
 def lesson09(first_difference: Callable[[Callable[[int], str], Callable[[int], str], int], int | None]) -> str:
     """`first_difference` finds the first entry that differs, with few questions."""
     cases = ((1, None), (1, 1), (2, 2), (10, 1), (10, 10), (1000, None), (1000, 617), (100_000, 77_777), (100_000, 1))
@@ -297,132 +279,6 @@ def _retry_after_another(backend: Backend, make: type[Takes]) -> None:
         for writer in (one, other):
             given = "a retry of request 'a' after another client's request 'b'"
             expect(writer.sequencer.take("a"), first, given, "the same request id always gets the same number")
-
-
-Reports = list[tuple[str, int, int, list[int]]]
-
-
-@checker
-def lesson11(safe_to_truncate: Callable[[Reports, dict[str, int]], int]) -> str:
-    """`safe_to_truncate` gives the log position up to which no promotion in any region can need the log."""
-    two = {"us": 0, "eu": 0}
-    cases: list[tuple[Reports, dict[str, int], int, str]] = [
-        ([("us", 0, 9, [9, 9]), ("eu", 0, 9, [9, 9])], two, 9, "all servers have everything up to 9"),
-        ([("us", 0, 9, [9, 9]), ("eu", 0, 5, [5, 5])], two, 5, "eu still needs what is above 5"),
-        ([("us", 0, 9, [4, 4]), ("eu", 0, 9, [9, 9])], two, 4,
-         "if us loses its primary, its best replica has 4 and needs the rest from the log"),
-        ([("us", 0, 9, [9, 2]), ("eu", 0, 9, [9, 9])], two, 9,
-         "one replica besides the primary is enough: the newest one is promoted, so a slow one must not block the log"),
-        ([("us", 0, 6, [9, 9]), ("eu", 0, 9, [9, 9])], two, 6,
-         "the primary was asked before its replicas, and it has reported no more than 6"),
-        ([("us", 0, 9, [9, 9])], two, 0, "eu has reported nothing, so it may need all of the log"),
-        ([("us", 0, 3, [3, 3]), ("eu", 0, 9, [9, 9]), ("us", 0, 8, [8, 8])], two, 8, "the later report of us counts"),
-        ([("us", 0, 4, [4, 4]), ("us", 1, 6, [6, 5]), ("us", 0, 9, [9, 9]), ("eu", 0, 9, [9, 9])],
-         {"us": 1, "eu": 0}, 6,
-         "the report of 9 is from epoch 0, whose primary is deposed, so its disk no longer counts"),
-        ([("us", 0, 9, [9, 9]), ("eu", 0, 9, [9, 9])], {"us": 1, "eu": 0}, 0,
-         "us has a new primary, which has reported nothing yet"),
-    ]  # fmt: skip
-    for reports, terms, expected, because in cases:
-        found = safe_to_truncate([(*report[:3], [*report[3]]) for report in reports], dict(terms))
-        expect(found, expected, f"the reports {reports} and the epochs {terms}", because)
-    return "No promoted replica misses anything, no slow replica blocks the log, and no deposed primary is believed."
-
-
-Clock = dict[str, int]
-
-#: Two clocks, their merge, and why.
-MERGES: list[tuple[Clock, Clock, Clock, str]] = [
-    ({"us": 2, "eu": 1}, {"us": 1, "eu": 3}, {"us": 2, "eu": 3},
-     "take the larger count for each region"),
-    ({"us": 1}, {"eu": 1}, {"us": 1, "eu": 1}, "a region that a clock does not name counts 0"),
-    ({"us": 1}, {"us": 1}, {"us": 1}, "both know the same write, and a merge is not a write"),
-    ({}, {"ap": 4}, {"ap": 4}, "the first knew nothing, so it learns everything from the second"),
-    ({"sa": 10}, {"sa": 9}, {"sa": 10}, "ten is more than nine, and a region may have any name"),
-]  # fmt: skip
-
-#: Two clocks, the right answer of `compare`, and why.
-STANDS: list[tuple[Clock, Clock, str, str]] = [
-    ({"us": 1, "eu": 0}, {"us": 1, "eu": 1}, "before", "the second knows all that the first knows, and more"),
-    ({"us": 1, "eu": 2}, {"us": 3, "eu": 2}, "before", "no count of the first is larger, and one is smaller"),
-    ({"us": 1}, {"us": 1, "eu": 1}, "before", "a region that a clock does not name counts 0"),
-    ({"us": 0, "eu": 5}, {"us": 1, "eu": 0}, "concurrent",
-     "each knows a write that the other does not know, and the sums do not matter"),
-    ({"us": 2, "eu": 0}, {"us": 1, "eu": 2}, "concurrent", "each knows a write that the other does not know"),
-    ({"us": 1}, {"eu": 1}, "concurrent", "neither knows of the other"),
-    ({"us": 2, "eu": 1}, {"us": 2, "eu": 1}, "same", "they know the same"),
-    ({"us": 2, "eu": 1}, {"eu": 1, "us": 2}, "same", "they know the same, in whatever order a clock names the regions"),
-    ({"us": 2, "eu": 0}, {"us": 2}, "same", "a region that a clock does not name counts 0"),
-    ({}, {"us": 1}, "before", "the first has seen no write, so the second has seen all that the first has"),
-    ({}, {"us": 0}, "same", "both know nothing"),
-    ({"sa": 9}, {"sa": 10}, "before", "nine is less than ten, and a region may have any name"),
-]  # fmt: skip
-
-
-@checker
-def lesson12(merge: Callable[[Clock, Clock], Clock], compare: Callable[[Clock, Clock], str]) -> str:
-    """`merge` combines two clocks. `compare` tells which of two writes could have caused the other."""
-    for one, other, both, because in MERGES:
-        _same_merge(merge, dict(one), other, both, because)
-        _same_merge(merge, dict(other), one, both, because)
-    turned = {"before": "after", "concurrent": "concurrent", "same": "same"}
-    for one, other, said, because in STANDS:
-        _same_stand(compare, one, other, said, because)
-        _same_stand(compare, other, one, turned[said], f"the other way round, {because}")
-    chance = Random(12)  # noqa: S311  # no secrets: clocks
-    for _ in range(2000):
-        one, other, third = _some_clocks(chance)
-        less, greater = precedes(one, other), precedes(other, one)
-        said = "before" if less else "after" if greater else "same" if _counts(one) == _counts(other) else "concurrent"
-        _same_stand(compare, one, other, said, "compare the counts of each region")
-        both = dict(one)
-        join(both, other)
-        first = _same_merge(merge, one, other, both, "take the larger count for each region")
-        join(both, third)
-        _same_merge(merge, first, third, both, "take the larger count for each region")  # merges a merge
-    return "Your clocks tell which writes are concurrent, without asking what time it is."
-
-
-def _some_clocks(chance: Random) -> list[Clock]:
-    """Three similar clocks, so that every answer occurs. Some leave out regions that count 0."""
-    names = ["us", "eu", "ap", "sa", "af", "us-east", "eu-west", "ap-south"]
-    regions = chance.sample(names, chance.randint(1, 6))
-    most = chance.choice([1, 3, 20, 1000])
-    middle = {region: chance.randint(0, most) for region in regions}
-    found = []
-    for _ in range(3):
-        changes = chance.choice([[0], [0, 1], [0, -1], [-1, 0, 1], [0, most], [0, 0, 0, 0, -most]])
-        counts = {region: max(0, count + chance.choice(changes)) for region, count in middle.items()}
-        named = [region for region in regions if counts[region] or chance.random() < 0.5]
-        found.append({region: counts[region] for region in chance.sample(named, len(named))})
-    return found
-
-
-def _same_merge(merge: Callable[[Clock, Clock], Clock], a: Clock, b: Clock, both: Clock, because: str) -> Clock:
-    """Check one merge and return it. ``a`` is passed without a copy."""
-    given, other = dict(a), dict(b)
-    found = merge(a, other)
-    _untouched("merge", (given, b), (a, other))
-    expect(_counts(found), _counts(both), f"the merge of {given} and {b}", because)
-    return found
-
-
-def _same_stand(compare: Callable[[Clock, Clock], str], a: Clock, b: Clock, said: str, because: str) -> None:
-    one, other = dict(a), dict(b)
-    found = compare(one, other)
-    _untouched("compare", (a, b), (one, other))
-    expect(found, said, f"{a} beside {b}", because)
-
-
-def _untouched(name: str, given: tuple[Clock, Clock], left: tuple[Clock, Clock]) -> None:
-    if left != given:
-        raise Wrong(f"Your {name} changes its arguments: {given[0]} and {given[1]} became {left[0]} and {left[1]}. "
-                    "They are the clocks of other writes, so leave them as they are.")  # fmt: skip
-
-
-def _counts(clock: object) -> object:
-    """Without the regions that count 0, because a clock may leave them out."""
-    return {region: count for region, count in clock.items() if count} if isinstance(clock, Mapping) else clock
 
 
 Call = tuple[str, str, list[str]]

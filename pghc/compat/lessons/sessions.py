@@ -247,7 +247,7 @@ def compare(mine: Mapping[str, str | None], histories: Mapping[str, Recorded]) -
     rows = {
         name: (
             mine.get(name) or "",
-            kept.strongest,
+            kept.strongest if kept.summary == kept.strongest else f"{kept.strongest} ({kept.summary})",
             "; ".join(map(str, kept.why_no_more.operations)) if kept.why_no_more else "",
         )
         for name, kept in found.items()

@@ -9,8 +9,18 @@ from pghc.lab.checks.kubernetes import last_common
 from pghc.lab.checks.lost_replies import idempotent_numbers, retries
 from pghc.lab.checks.order import may_deliver, numbered_append, wait_for
 from pghc.lab.checks.paxos import paxos_choice
+from pghc.lab.checks.many_masters import anomaly
+from pghc.lab.checks.replicas import replica_read
+from pghc.lab.checks.clocks import vector_clocks
+from pghc.lab.checks.price import least_latency
+from pghc.lab.checks.lost_disks import truncation
 
 __all__ = [
+    "anomaly",
+    "replica_read",
+    "vector_clocks",
+    "least_latency",
+    "truncation",
     "append",
     "fenced_write",
     "filling",

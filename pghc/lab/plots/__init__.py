@@ -8,10 +8,11 @@ that it shows in black and white.
 from pghc.lab.plots.base import HALO, Plot
 from pghc.lab.plots.causality import calls, causes, happens_before, judgements
 from pghc.lab.plots.chains import ancestry, fork_tree, rewrites
+from pghc.lab.plots.losses import comeback
 from pghc.lab.plots.maps import FIBRE_KM_PER_MS, distances, floor_ms, kilometres, world
 from pghc.lab.plots.progress import Answer, Taken, answers, lag, numbers, progress, times_given
 from pghc.lab.plots.rates import Rung, ladder, ladders, latencies
-from pghc.lab.plots.spacetime import comeback, spacetime
+from pghc.lab.plots.spacetime import spacetime
 from pghc.lab.writes import Message, behind_refused, inversions, shown
 
 __all__ = [

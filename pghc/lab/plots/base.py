@@ -17,6 +17,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocato
 from pghc.lab.colours import INK
 
 HALO = [withStroke(linewidth=2.5, foreground="white")]  # keeps a label legible over a line
+SHADES = ("#EEDDCC", "#E4EEF6")  # of different brightness, so that they also differ in black and white
 
 
 class Plot(Figure):
@@ -66,11 +67,22 @@ def logarithmic(axes: Axes, subs: Sequence[float]) -> None:
 
 
 def shade(axes: Axes, faults: Iterable[tuple[float, float, str]]) -> None:
-    """Shade what was broken, from when to when."""
+    """Shade what was broken, from when to when. Each name has its own shade and its own line for the label."""
+    faults = list(faults)
+    names = list(dict.fromkeys(name for _, _, name in faults))
     for begin, end, name in faults:
-        axes.axvspan(begin, end, color="#EEDDCC", zorder=0)
-        axes.annotate(name, (begin, 1), xycoords=("data", "axes fraction"), xytext=(3, -3), textcoords="offset points",
-                      va="top", fontsize=8, color=INK)  # fmt: skip
+        kind = names.index(name) % len(SHADES)
+        axes.axvspan(begin, end, color=SHADES[kind], zorder=0)
+        axes.annotate(
+            name,
+            (begin, 1),
+            xycoords=("data", "axes fraction"),
+            xytext=(3, -3 - 11 * kind),
+            textcoords="offset points",
+            va="top",
+            fontsize=8,
+            color=INK,
+        )
 
 
 def tag(axes: Axes, text: str, x: float, y: float, colour: str, *, below: bool) -> None:

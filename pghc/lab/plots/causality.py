@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
+from textwrap import fill
 
 import networkx as nx
 from matplotlib.axes import Axes
@@ -14,7 +15,7 @@ from matplotlib.ticker import MaxNLocator
 from pghc.lab.colours import COLOURS, GREY, INK, MARKERS, RED
 from pghc.lab.plots.base import HALO, Plot, bare
 from pghc.verify.clocks import Judged
-from pghc.verify.promises import Kept
+from pghc.verify.promises import MODELS, Kept
 
 
 def causes(events: Sequence[tuple[str, str]], edges: Iterable[tuple[str, str]]) -> nx.DiGraph[str]:
@@ -142,8 +143,8 @@ def calls(judged: Mapping[str, Kept], heading: str = "") -> Plot:
     for axes, (name, kept) in zip(plot.subplots(len(judged), 1, squeeze=False)[:, 0], judged.items(), strict=True):
         _calls(axes, kept, lanes)
         why = kept.why_no_more
-        axes.set_title(f"{name}: {kept.strongest}" + (f", not {why.promise}" if why else ""), x=0, ha="left",
-                       fontsize=10, color=INK)  # fmt: skip
+        missed = f", not {why.promise}" if why and kept.strongest in MODELS else ""
+        axes.set_title(fill(f"{name}: {kept.summary}{missed}", 110), x=0, ha="left", fontsize=10, color=INK)
     if any(kept.why_no_more for kept in judged.values()):
         plot.legend([Line2D([], [], color=RED, linewidth=5)], ["these calls contradict the next stronger promise"],
                     loc="outside lower center", fontsize=8, frameon=False)  # fmt: skip

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from matplotlib.lines import Line2D
 
 from pghc.lab.colours import COLOURS, GREY, INK, MARKERS, RED
-from pghc.lab.plots.base import HALO, Plot, bare, tag
+from pghc.lab.plots.base import Plot, bare, tag
 from pghc.lab.writes import Message, behind_refused, inversions
 
 LOG = "ZooKeeper's log"
@@ -103,71 +103,6 @@ def spacetime(
     return plot.state(said, f"Space-time diagram of {len(messages)} writes, seen where {ends}: {words}")
 
 
-def comeback(
-    regions: Sequence[str], region: str, written: Sequence[Message], returned: Mapping[str, float],
-    lost: float, succeeded: float, heading: str = "",
-) -> Plot:  # fmt: skip
-    """The entries that a lost primary of ``region`` had ``written``, and when its successor received them.
-
-    ``returned``: by label; an entry that is missing never came back. ``lost``: when the primary was lost.
-    ``succeeded``: when the term of its successor began. All times are milliseconds of one clock.
-    """
-    lanes, number = _lanes(regions, log=True), list(regions).index(region)
-    here, own = lanes[region], COLOURS[number % 5]
-    first = min([lost, *(t for m in written for t in (*m.seen.values(), m.logged or math.inf))])
-    last = max([succeeded, *returned.values()])
-
-    def at(when: float) -> float:
-        return (when - lost) / 1000
-
-    left, right = at(first - 0.05 * (last - first)), at(last + 0.15 * (last - first))
-    plot = Plot(9, 1.4 + 0.85 * len(lanes))
-    axes = plot.subplots()
-    for name, y in lanes.items():
-        if name != region:
-            axes.axhline(y, color=GREY, linewidth=1, linestyle=":" if name == LOG else "-", zorder=1)
-    for begin, until in ((left, 0.0), (at(succeeded), right)):
-        axes.plot([begin, until], [here, here], color=GREY, linewidth=4, solid_capstyle="butt", zorder=1)
-    for message in written:
-        sent, back = message.seen[region], returned.get(message.label, math.inf)
-        ink = RED if math.isinf(back) else own
-        if message.logged is not None:
-            axes.plot([at(message.logged), at(sent)], [lanes[LOG], here], color=ink, linewidth=0.8, linestyle=":")
-            axes.plot(at(message.logged), lanes[LOG], "D", color=ink, markersize=4)
-            if lost < back < math.inf:
-                arrow = {"arrowstyle": "-|>", "color": INK, "linewidth": 1.2, "shrinkA": 3, "shrinkB": 0}
-                axes.annotate("", (at(back), here), (at(message.logged), lanes[LOG]), arrowprops=arrow)
-        axes.plot(at(sent), here, MARKERS[number % 5], color=ink, markersize=6, zorder=4)
-    for group in _near(written, region, 0.04 * (last - first)):
-        labels = [message.label for message in group]
-        name = f"entry {labels[0]}" if len(labels) == 1 else f"entries {labels[0]} to {labels[-1]}"
-        tag(axes, name, at(group[0].seen[region]), here, own if {*labels} <= {*returned} else RED, below=True)
-    axes.plot(0, here, "X", color=INK, markersize=11, zorder=5)
-    axes.annotate("primary and disk lost", (0, here), xytext=(2, -20), textcoords="offset points", fontsize=8, va="top",
-                  color=INK, path_effects=HALO)  # fmt: skip
-    axes.plot(at(succeeded), here, MARKERS[number % 5], color="white", markeredgecolor=INK, markersize=9, zorder=5)
-    tag(axes, "a replica is promoted", at(succeeded), here, INK, below=True)
-    axes.set_yticks(list(lanes.values()), list(lanes))
-    axes.set_ylim(-len(regions) + 0.35, 1.6)
-    axes.set_xlim(left, right)
-    axes.set_xlabel("seconds after the loss; a black arrow: the new primary takes the entry from the log")
-    bare(axes)
-    late = [when for when in returned.values() if when > lost]
-    missing = [message.label for message in written if message.label not in returned]
-    if not heading and missing:
-        heading = f"{region} lost forever, with its primary's disk: {', '.join(missing)}"
-    elif not heading and late:
-        heading = f"{region} lost {len(late)} entries with a disk; the log gave them back {at(max(late)):.1f} s later"
-    elif not heading:
-        heading = f"A replica of {region} had all that its primary lost"
-    words = "; ".join(
-        f"{message.label} written {-at(message.seen[region]):.1f} s before the loss, "
-        + (f"back {at(returned[message.label]):.1f} s after it" if message.label in returned else "never back")
-        for message in written[:8]
-    )
-    return plot.state(heading, f"Space-time diagram of a primary lost in {region}: {words}")
-
-
 def _lanes(regions: Sequence[str], *, log: bool) -> dict[str, float]:
     """The height of each region's line; above them that of the log."""
     return ({LOG: 1.0} if log else {}) | {name: -float(row) for row, name in enumerate(regions)}
@@ -221,14 +156,3 @@ def _order_heading(messages: Sequence[Message], upside: Sequence[tuple[str, str,
     if math.isinf(by):
         return f"{region} shows {later}, and has not seen {earlier}"
     return f"{region} shows {later} {by:,.0f} ms before {earlier}"
-
-
-def _near(messages: Sequence[Message], region: str, distance: float) -> list[list[Message]]:
-    """Groups of messages whose labels would overlap: each written less than ``distance`` after the one before."""
-    groups: list[list[Message]] = []
-    for message in messages:
-        if groups and message.seen[region] - groups[-1][-1].seen[region] < distance:
-            groups[-1].append(message)
-        else:
-            groups.append([message])
-    return groups

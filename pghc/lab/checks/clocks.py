@@ -1,0 +1,111 @@
+"""The check of lesson 12: the reader's vector clocks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from random import Random
+
+from pghc.lab.checking import Wrong, checker, expect
+from pghc.verify.clocks import join, precedes
+
+__all__ = ["vector_clocks"]
+
+Clock = dict[str, int]
+
+#: Two clocks, their merge, and why.
+MERGES: list[tuple[Clock, Clock, Clock, str]] = [
+    ({"us": 2, "eu": 1}, {"us": 1, "eu": 3}, {"us": 2, "eu": 3}, "take the larger count for each region"),
+    ({"us": 1}, {"eu": 1}, {"us": 1, "eu": 1}, "a region that a clock does not name counts 0"),
+    ({"us": 1}, {"us": 1}, {"us": 1}, "both know the same write, and a merge is not a write"),
+    ({}, {"ap": 4}, {"ap": 4}, "the first knew nothing, so it learns everything from the second"),
+    ({"sa": 10}, {"sa": 9}, {"sa": 10}, "ten is more than nine, and a region may have any name"),
+]
+
+#: Two clocks, the right answer of `compare`, and why.
+STANDS: list[tuple[Clock, Clock, str, str]] = [
+    ({"us": 1, "eu": 0}, {"us": 1, "eu": 1}, "before", "the second knows all that the first knows, and more"),
+    ({"us": 1, "eu": 2}, {"us": 3, "eu": 2}, "before", "no count of the first is larger, and one is smaller"),
+    ({"us": 1}, {"us": 1, "eu": 1}, "before", "a region that a clock does not name counts 0"),
+    (
+        {"us": 0, "eu": 5},
+        {"us": 1, "eu": 0},
+        "concurrent",
+        "each knows a write that the other does not know, and the sums do not matter",
+    ),
+    ({"us": 2, "eu": 0}, {"us": 1, "eu": 2}, "concurrent", "each knows a write that the other does not know"),
+    ({"us": 1}, {"eu": 1}, "concurrent", "neither knows of the other"),
+    ({"us": 2, "eu": 1}, {"us": 2, "eu": 1}, "same", "they know the same"),
+    ({"us": 2, "eu": 1}, {"eu": 1, "us": 2}, "same", "they know the same, in whatever order a clock names the regions"),
+    ({"us": 2, "eu": 0}, {"us": 2}, "same", "a region that a clock does not name counts 0"),
+    ({}, {"us": 1}, "before", "the first has seen no write, so the second has seen all that the first has"),
+    ({}, {"us": 0}, "same", "both know nothing"),
+    ({"sa": 9}, {"sa": 10}, "before", "nine is less than ten, and a region may have any name"),
+]
+
+
+@checker
+def vector_clocks(merge: Callable[[Clock, Clock], Clock], compare: Callable[[Clock, Clock], str]) -> str:
+    """`merge` combines two clocks. `compare` tells which of two writes could have caused the other."""
+    for one, other, both, because in MERGES:
+        _same_merge(merge, dict(one), other, both, because)
+        _same_merge(merge, dict(other), one, both, because)
+    turned = {"before": "after", "concurrent": "concurrent", "same": "same"}
+    for one, other, said, because in STANDS:
+        _same_stand(compare, one, other, said, because)
+        _same_stand(compare, other, one, turned[said], f"the other way round, {because}")
+    chance = Random(12)  # noqa: S311  # no secrets: clocks
+    for _ in range(2000):
+        one, other, third = _some_clocks(chance)
+        less, greater = precedes(one, other), precedes(other, one)
+        said = "before" if less else "after" if greater else "same" if _counts(one) == _counts(other) else "concurrent"
+        _same_stand(compare, one, other, said, "compare the counts of each region")
+        both = dict(one)
+        join(both, other)
+        first = _same_merge(merge, one, other, both, "take the larger count for each region")
+        join(both, third)
+        _same_merge(merge, first, third, both, "take the larger count for each region")  # merges a merge
+    return "Your clocks tell which writes are concurrent, without asking what time it is."
+
+
+def _some_clocks(chance: Random) -> list[Clock]:
+    """Three similar clocks, so that every answer occurs. Some leave out regions that count 0."""
+    names = ["us", "eu", "ap", "sa", "af", "us-east", "eu-west", "ap-south"]
+    regions = chance.sample(names, chance.randint(1, 6))
+    most = chance.choice([1, 3, 20, 1000])
+    middle = {region: chance.randint(0, most) for region in regions}
+    found = []
+    for _ in range(3):
+        changes = chance.choice([[0], [0, 1], [0, -1], [-1, 0, 1], [0, most], [0, 0, 0, 0, -most]])
+        counts = {region: max(0, count + chance.choice(changes)) for region, count in middle.items()}
+        named = [region for region in regions if counts[region] or chance.random() < 0.5]
+        found.append({region: counts[region] for region in chance.sample(named, len(named))})
+    return found
+
+
+def _same_merge(merge: Callable[[Clock, Clock], Clock], a: Clock, b: Clock, both: Clock, because: str) -> Clock:
+    """Check one merge and return it. ``a`` is passed without a copy."""
+    given, other = dict(a), dict(b)
+    found = merge(a, other)
+    _untouched("merge", (given, b), (a, other))
+    expect(_counts(found), _counts(both), f"the merge of {given} and {b}", because)
+    return found
+
+
+def _same_stand(compare: Callable[[Clock, Clock], str], a: Clock, b: Clock, said: str, because: str) -> None:
+    one, other = dict(a), dict(b)
+    found = compare(one, other)
+    _untouched("compare", (a, b), (one, other))
+    expect(found, said, f"{a} beside {b}", because)
+
+
+def _untouched(name: str, given: tuple[Clock, Clock], left: tuple[Clock, Clock]) -> None:
+    if left != given:
+        raise Wrong(
+            f"Your {name} changes its arguments: {given[0]} and {given[1]} became {left[0]} and {left[1]}. "
+            "They are the clocks of other writes, so leave them as they are."
+        )
+
+
+def _counts(clock: object) -> object:
+    """Without the regions that count 0, because a clock may leave them out."""
+    return {region: count for region, count in clock.items() if count} if isinstance(clock, Mapping) else clock

@@ -1,0 +1,104 @@
+"""The check of lesson 11: the reader's choice of a server, on real replicas of which one lags."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import psycopg
+
+from pghc.cluster.failover.servers import Connection, value
+from pghc.lab.checking import Wrong, checker
+from pghc.lab.database import Database
+from pghc.lab.lab import Lab
+from pghc.lab.losses import wait_for_replicas
+from pghc.topology import View
+
+__all__ = ["replica_read"]
+
+Read = Callable[[Callable[[Connection], list[int]], list[Connection], Connection, str], Any]
+
+SCHEMA = "create table comment (id serial primary key); create table visit (page text primary key)"
+#: A position that every server has passed. As a string it is greater than most later ones.
+EARLY = "0/F"
+
+
+@checker
+def replica_read(lab: Lab, read: Read) -> str:
+    """`read` uses the first replica that has reached a position, and returns a position that covers its page."""
+    view = lab.view(lab.regions[0])
+    primary = view.primary()
+    lagging, fresh = [name for name in lab.topology.region(view.region).databases if name != primary][:2]
+    with lab.database(SCHEMA) as db:
+        wait_for_replicas(view, [lagging, fresh])
+        with db.connect(lagging) as report, report.transaction():
+            report.execute("select from visit")
+            db[primary].execute("truncate visit")  # replay waits here until the report ends
+            trial = Trial(db, view, fresh, read)
+            written = trial.post()
+            trial.expect(fresh, [lagging, fresh], written, f"{lagging} lags, and {fresh} has reached that position")
+            trial.expect(primary, [lagging], written, f"{lagging} lags")
+            trial.expect(lagging, [lagging, fresh], EARLY, "both replicas have passed that position")
+            stalled = value(db[lagging], "select pg_last_wal_replay_lsn()")
+            trial.expect(lagging, [lagging], stalled, f"{lagging} is exactly at that position")
+    return "Your client reads its own writes, never goes back in time, and asks the primary only when it has to."
+
+
+@dataclass(frozen=True)
+class Trial:
+    """Calls the reader's function, and posts a comment just before it reads its page."""
+
+    db: Database
+    view: View
+    fresh: str  # the replica that keeps replaying
+    read: Read
+
+    def post(self) -> str:
+        """Post a comment. Returns its position, once the fresh replica has it."""
+        primary = self.db[self.view.primary()]
+        primary.execute("insert into comment default values")
+        position = str(value(primary, "select pg_current_wal_flush_lsn()"))
+        wait_for_replicas(self.view, [self.fresh])
+        return position
+
+    def expect(self, server: str, replicas: Sequence[str], seen: str, because: str) -> None:
+        """Raise `Wrong` unless the function reads from ``server`` and returns a position that covers the page."""
+        primary = self.view.primary()
+        names = {self.db[name]: name for name in (*replicas, primary)}
+        reads: list[tuple[str, list[int], str]] = []  # the server, the page, and the position of the newest comment
+
+        def page(connection: Connection) -> list[int]:
+            newest = self.post()
+            ids = [number for (number,) in connection.execute("select id from comment order by id")]
+            reads.append((names[connection], ids, newest))
+            return ids
+
+        answer = self.read(page, [self.db[name] for name in replicas], self.db[primary], seen)
+        given = f"With seen = {seen} and the replicas {', '.join(replicas)}"
+        if len(reads) != 1:
+            raise Wrong(f"{given}, you call page {len(reads)} times. Choose a server, then call it once.")
+        [(used, ids, newest)] = reads
+        if used != server:
+            raise Wrong(f"{given}, you read from {used}. It should be {server}: {because}.")
+        if not isinstance(answer, tuple | list) or len(answer) != 2 or answer[0] != ids:
+            raise Wrong(f"{given}, you return {answer!r}. Return the page and a position.")
+        position = answer[1]
+        needed = newest if used in (primary, self.fresh) else seen
+        if not self._at_least(position, needed):
+            raise Wrong(
+                f"{given}, you read the comments {ids} from {used} and return the position {position}. It should be at "
+                f"least {needed}, or the next read may show less. A comment was posted just before you read the page."
+            )
+        if not self._at_least(value(self.db[primary], "select pg_current_wal_insert_lsn()"), position):
+            raise Wrong(f"{given}, you return {position}, which is beyond the end of the log. No replica can reach it.")
+
+    def _at_least(self, position: object, other: object) -> bool:
+        comparison = "select %s::pg_lsn >= %s::pg_lsn"
+        try:
+            return bool(value(self.db[self.view.primary()], comparison, str(position), str(other)))
+        except psycopg.DataError:
+            raise Wrong(
+                f"You return the position {position!r}, which is not an LSN. A primary replays nothing, so it has "
+                "another function for its position than a replica."
+            ) from None

@@ -1,0 +1,63 @@
+"""What lesson 11 says, its run shows."""
+
+import re
+
+import pytest
+from lessons_run import Lesson
+
+LESSON = "11-replicas"
+
+ONE_QUERY = '''
+def read(page, replicas, primary, seen):
+    position = """select case when pg_is_in_recovery() then pg_last_wal_replay_lsn()
+                              else pg_current_wal_insert_lsn() end as lsn"""
+    for server in [*replicas, primary]:
+        if server.execute(f"select lsn - %s::pg_lsn from ({position}) p", [seen]).fetchone()[0] >= 0:
+            rows = page(server)
+            return rows, server.execute(position).fetchone()[0]
+'''
+ANSWER = "return page(server), server.execute(position).fetchone()[0]"
+ASKED = 'replica.execute("select pg_last_wal_replay_lsn() >= %s", [seen]).fetchone()[0]'
+
+
+def test_a_report_on_a_replica_makes_it_lag(lesson: Lesson) -> None:
+    assert lesson.value("[seen['primary'], seen['first replica']]") == [["Hello"], []]
+    assert lesson.has_figure("lag")
+    assert lesson.value("max(behind['first replica']) > 0") is True
+
+
+def test_a_position_gives_alice_her_own_write(lesson: Lesson) -> None:
+    assert lesson.value("server is primary") is True
+    assert "Is anyone there?" in lesson.shows("repair")
+
+
+def test_bob_sees_the_news_disappear(lesson: Lesson) -> None:
+    assert lesson.value("reloads") == [True, False, True, False]
+
+
+def test_each_way_of_reading_keeps_what_the_text_says(lesson: Lesson) -> None:
+    assert lesson.value("[each.summary for each in kept.values()]") == [
+        "breaks read your writes and monotonic reads",
+        "sequentially consistent",
+        "linearizable",
+    ]
+    assert lesson.has_figure("judged")
+
+
+def test_right_answers_are_green(exercise: Lesson) -> None:
+    assert exercise.answer("read", exercise.solution("read")).startswith("GREEN")
+    assert exercise.answer("read", ONE_QUERY).startswith("GREEN")
+
+
+@pytest.mark.parametrize(
+    ("part", "instead", "reason"),
+    [
+        (ANSWER, "return page(server), seen", "the next read may show less"),
+        (ANSWER, "now = server.execute(position).fetchone()[0]; return page(server), now", "may show less"),
+        ("pg_current_wal_lsn", "pg_last_wal_replay_lsn", "not an LSN|may show less"),
+        (ASKED, 'replica.execute("select pg_last_wal_replay_lsn()").fetchone()[0] >= seen', "you read from"),
+        ("in replicas:", "in []:", "you read from us-east-primary"),
+    ],
+)
+def test_a_typical_mistake_is_red_for_its_reason(exercise: Lesson, part: str, instead: str, reason: str) -> None:
+    assert re.match(f"RED.*({reason})", exercise.mistake("read", part, instead))
