@@ -30,9 +30,9 @@ from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.lab import tracing
 from pghc.lab.writes import Message
-from pghc.plumbing.zookeeper import create_if_missing
 from pghc.plumbing.connections import libpq_options
 from pghc.plumbing.zookeeper import connect as connect_to_zookeeper
+from pghc.plumbing.zookeeper import create_if_missing
 from pghc.topology import Pair, View
 
 __all__ = ["Arrival", "Database", "Difference"]

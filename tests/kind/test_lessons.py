@@ -1,57 +1,43 @@
-"""What the two lessons on Kubernetes say, their runs show."""
-
-from __future__ import annotations
+"""What the lesson on Kubernetes says, its run shows."""
 
 import re
-from collections.abc import Iterator
 
 import pytest
-from lessons_run import NOTEBOOKS, Lesson
+from lessons_run import Lesson, path_of
 from testbook import testbook
 
-from pghc.cluster.kubernetes.kind import Kind
-
-REGIONS = ("us-east", "eu-west", "ap-south")
+LESSON = "05-kubernetes"
 
 
-class Shown(Lesson):
-    """Shell commands of a notebook write to a terminal, which ends each line with a carriage return, too."""
-
-    def shows(self, tag: str) -> str:
-        return super().shows(tag).replace("\r", "")
-
-
-@pytest.fixture(scope="module", params=["15-kubernetes", "16-kubernetes-faults"])
-def lesson(request: pytest.FixtureRequest, running_kind: Kind) -> Iterator[Lesson]:
-    options = {"resources": {"metadata": {"path": str(NOTEBOOKS)}}, "timeout": 300, "iopub_timeout": 300}
-    with testbook(NOTEBOOKS / f"{request.param}.ipynb", execute=False, **options) as client:
-        client.execute()
-        yield Shown(request.param, client)
+@pytest.fixture(scope="module")
+def shown(running_kind, tmp_path_factory):
+    place = {"metadata": {"path": str(tmp_path_factory.mktemp(LESSON))}}
+    with testbook(path_of(LESSON), execute=True, resources=place, timeout=300, iopub_timeout=300) as client:
+        yield Lesson(LESSON, client)
 
 
-@pytest.mark.parametrize("lesson", ["15-kubernetes"], indirect=True)
-def test_naive_writers_fork_in_the_pods_and_causal_ones_do_not(lesson: Lesson) -> None:
-    for region in REGIONS:
-        assert re.search(rf"Ready .* {region}$", lesson.shows("nodes"), re.MULTILINE)
-        assert re.search(rf"^{region} +primary-0 +1/1 +Running", lesson.shows("pods"), re.MULTILINE)
-    n = lesson.value("n")
-    entries = [re.findall(rf"^ +{n} \| .*$", lesson.shows(region), re.MULTILINE) for region in REGIONS]
-    assert [len(found) for found in entries] == [1, 1, 1]
-    assert len({found[0] for found in entries}) > 1
-    assert lesson.value("run.verdict.counts['fork']") > 0
-    assert lesson.value("ordered.verdict.word") == "valid"
-    assert lesson.shows("verify").startswith("Valid: 20 entries")
-    assert lesson.answer(lesson.solution()).startswith("GREEN")
+def test_kubectl_shows_the_regions_their_pods_and_a_manifest(shown):
+    for region in ("us-east", "eu-west", "ap-south"):
+        assert re.search(rf"Ready .* {region}$", shown.shows("nodes"), re.MULTILINE)
+    assert re.search(r"^primary-0 +1/1 +Running", shown.shows("pods"), re.MULTILINE)
+    assert "serviceName: primary" in shown.shows("manifest")
 
 
-@pytest.mark.parametrize("lesson", ["16-kubernetes-faults"], indirect=True)
-def test_pods_are_replaced_and_a_region_is_drained_and_nothing_acknowledged_is_lost(lesson: Lesson) -> None:
-    for tag in ("primary", "leader"):
-        assert "\nValid: " in lesson.shows(tag)
-    assert "Valid: " in lesson.shows("drain") or "Nothing else is wrong" in lesson.shows("drain")
-    failed = "int({}['appends'].drop('acknowledged').sum())"
-    assert lesson.value(failed.format("with_hook")) < lesson.value(failed.format("without"))
-    assert "Cannot evict pod as it would violate the pod's disruption budget" in lesson.shows("budget")
-    assert '"quorum" deleted' in lesson.shows("budget"), "a reader may leave the lesson after any cell"
-    assert lesson.shows("repair").splitlines()[-1].startswith("Valid: ")
-    assert lesson.answer(lesson.solution()).startswith("GREEN")
+def test_psql_shows_the_answer_without_its_question(shown):
+    carol = shown.shows("violation").partition("Carol:")[2]
+    assert "asleep" in carol
+    assert "my cat" not in carol
+    assert shown.has_figure("violation")
+
+
+def test_in_a_total_order_the_answer_waits_for_its_question(shown):
+    during, _, afterwards = shown.shows("ordered").partition("afterwards")
+    assert "(0 rows)" in during
+    assert "(2 rows)" in afterwards
+    assert shown.shows("zookeeper") == "{'n-0000000000': b'us-east', 'n-0000000001': b'eu-west'}"
+    assert len(re.findall(r"\| t$", shown.shows("chain"), re.MULTILINE)) == 2
+
+
+def test_concurrent_transactions_make_one_chain(shown):
+    assert "Valid: " in shown.shows("race")
+    assert shown.value("run.verdict.valid") is True

@@ -3,36 +3,36 @@
 from pghc.lab.checks.capstone import independent_writer
 from pghc.lab.checks.causality import visible
 from pghc.lab.checks.chain import append, wrong_entries
+from pghc.lab.checks.clocks import vector_clocks
 from pghc.lab.checks.consensus import may_continue, take_number
 from pghc.lab.checks.dead_writers import fenced_write, filling
 from pghc.lab.checks.kubernetes import last_common
+from pghc.lab.checks.lost_disks import truncation
 from pghc.lab.checks.lost_replies import idempotent_numbers, retries
+from pghc.lab.checks.many_masters import anomaly
 from pghc.lab.checks.order import may_deliver, numbered_append, wait_for
 from pghc.lab.checks.paxos import paxos_choice
-from pghc.lab.checks.many_masters import anomaly
-from pghc.lab.checks.replicas import replica_read
-from pghc.lab.checks.clocks import vector_clocks
 from pghc.lab.checks.price import least_latency
-from pghc.lab.checks.lost_disks import truncation
+from pghc.lab.checks.replicas import replica_read
 
 __all__ = [
     "anomaly",
-    "replica_read",
-    "vector_clocks",
-    "least_latency",
-    "truncation",
     "append",
     "fenced_write",
     "filling",
     "idempotent_numbers",
     "independent_writer",
     "last_common",
+    "least_latency",
     "may_continue",
     "may_deliver",
     "numbered_append",
     "paxos_choice",
+    "replica_read",
     "retries",
     "take_number",
+    "truncation",
+    "vector_clocks",
     "visible",
     "wait_for",
     "wrong_entries",

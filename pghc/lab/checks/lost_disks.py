@@ -28,7 +28,7 @@ def truncation(safe_to_truncate: Callable[[Reports, dict[str, int]], int]) -> st
             [("us", 0, 9, [9, 2]), ("eu", 0, 9, [9, 9])],
             two,
             9,
-            "one replica besides the primary is enough: the newest one is promoted, so a slow one must not block the log",
+            "one replica is enough: the newest one is promoted, so a slow one must not block the log",
         ),
         (
             [("us", 0, 6, [9, 9]), ("eu", 0, 9, [9, 9])],

@@ -1,0 +1,43 @@
+"""What lesson 01 says, its run shows."""
+
+import pytest
+
+LESSON = "01-causality"
+
+
+def test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter(lesson):
+    assert "Carol sees   Alice" in lesson.shows("calm").splitlines()[0]
+    assert "It was: answer" in lesson.shows("slow")
+    assert "ap-south shows answer" in lesson.shows("slow")
+    assert "Carol sees   Bob" not in lesson.shows("filtered")
+
+
+def test_a_click_is_a_prediction(lesson):
+    lesson.run("guess._answered({'new': 'question'})")
+    assert lesson.value("guess.compare(first).right") is False
+
+
+BY_DEPTH = """
+def visible(comments, parent=None):
+    children = [each["id"] for each in reversed(comments) if each["reply_to"] == parent]
+    return [shown for child in children for shown in [child, *visible(comments, child)]]
+"""
+
+
+def test_the_model_solution_and_a_tree_with_the_newest_first_are_green(exercise):
+    assert exercise.answer("visible", exercise.solution("visible")).startswith("GREEN")
+    assert exercise.answer("visible", BY_DEPTH).startswith("GREEN")
+
+
+@pytest.mark.parametrize(
+    ("part", "instead", "because"),
+    [
+        ('comment["reply_to"] in shown', 'comment["reply_to"] in [c["id"] for c in comments]', "above c, which"),
+        ("                more = True", "                more = False", "you hide"),
+        ("return shown", "return comments", "Return a list of ids"),
+    ],
+)
+def test_a_typical_mistake_is_red_for_its_reason(exercise, part, instead, because):
+    said = exercise.mistake("visible", part, instead)
+    assert said.startswith("RED")
+    assert because in said

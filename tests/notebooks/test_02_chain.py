@@ -1,0 +1,58 @@
+"""What lesson 02 says, its run shows."""
+
+import pytest
+
+LESSON = "02-chain"
+
+
+def test_the_readers_writer_forks_and_the_usual_checker_and_figures_show_it(lesson):
+    assert "It was: several entries with one number" in lesson.shows("race")
+    assert "The chain forks at" in lesson.shows("race")
+    assert "none of their writers knew of another" in lesson.shows("spacetime")
+
+
+def test_the_query_finds_a_change_but_only_the_last_hash_reveals_a_rewritten_chain(lesson):
+    honest, changed, rewritten = lesson.shows("forgery").strip().splitlines()[-3:]
+    assert "[]" in honest
+    assert "[3]" in changed
+    assert "[]" in rewritten
+    assert honest.split()[-1] != rewritten.split()[-1]
+
+
+IN_SQL = '''
+def append(connection, node_id):
+    return connection.execute("""
+        insert into chain select zk_id + 1, %(node)s::text, md5((zk_id + 1) || %(node)s::text || hash)
+        from (select zk_id, hash from chain union select 0, '' order by 1 desc limit 1) last
+        returning zk_id""", {"node": node_id}).fetchone()[0]
+'''
+BY_JOIN = '''
+WRONG_ENTRIES = """
+    select c.zk_id from chain c left join chain p on p.zk_id = c.zk_id - 1
+    where c.hash is distinct from md5(c.zk_id || c.node_id || case when c.zk_id = 1 then '' else p.hash end)
+    union select zk_id from chain group by zk_id having count(*) > 1"""
+'''
+
+
+@pytest.mark.parametrize(("name", "other"), [("append", IN_SQL), ("verify", BY_JOIN)], ids=["append", "verify"])
+def test_the_model_solution_and_another_right_one_are_green(exercise, name, other):
+    for answer in (exercise.solution(name), other):
+        said = exercise.answer(name, answer)
+        assert said.startswith("GREEN"), said
+
+
+@pytest.mark.parametrize(
+    ("name", "part", "instead", "because"),
+    [
+        ("append", '(0, "")', '(-1, "")', "the next number is 1"),
+        ("append", "zk_id desc", "zk_id", "Your run: The chain forks at 2"),
+        ("append", "link(number + 1,", "link(number,", "but the MD5 of '1us-east'"),
+        ("verify", "lag(hash, 1, '')", "lag(hash)", "Mind NULL"),
+        ("verify", "zk_id <> previous_id + 1 or ", "", "must follow entry 3"),
+        ("verify", "as (order by zk_id)", "as ()", "arrived backwards"),
+    ],
+)
+def test_a_typical_mistake_is_red_for_its_reason(exercise, name, part, instead, because):
+    said = exercise.mistake(name, part, instead)
+    assert said.startswith("RED"), said
+    assert because in said

@@ -1,0 +1,74 @@
+"""What lesson 03 says, its run shows."""
+
+import re
+
+import pytest
+
+LESSON = "03-consensus"
+
+
+def test_of_three_proposals_one_is_decided_and_all_read_it(lesson):
+    [winner] = re.findall(r"(\S+) created it", lesson.shows("claim"))
+    assert re.findall(r"reads (\S+)", lesson.shows("claim")) == [winner] * 3
+    assert "['n-0000000000', 'n-0000000001', 'n-0000000002']" in lesson.shows("numbers")
+
+
+def test_a_minority_gets_no_number(lesson):
+    assert "us-east" not in lesson.value("cut.served")
+    assert lesson.value("cut.served")
+    assert "no number was given twice" in lesson.shows("minority")
+
+
+def test_the_numbers_pause_after_the_kill_and_continue_under_another_leader(lesson):
+    assert "It was: they pause, then continue" in lesson.shows("kill")
+    assert lesson.value("killed.pause[1] > killed.began")
+    assert lesson.value("killed.leaders[-1][1] != leader")
+
+
+BY_VERSION = """
+def take_number(zk):
+    zk.ensure_path("/count")
+    return zk.set("/count", b"").version
+"""
+BY_SIZE = """
+def may_continue(groups, total):
+    largest = max(groups, key=len, default=[])
+    return set(largest) if len(largest) >= total // 2 + 1 else None
+"""
+COUNTS_CHILDREN = """
+def take_number(zk):
+    zk.ensure_path("/numbers")
+    number = len(zk.get_children("/numbers")) + 1
+    zk.create("/numbers/n-", sequence=True)
+    return number
+"""
+COUNTS_IN_PYTHON = """
+def take_number(zk, numbers=iter(range(1, 99))):
+    return next(numbers)
+"""
+
+
+@pytest.mark.parametrize(("name", "other"), [("number", BY_VERSION), ("quorum", BY_SIZE)], ids=["number", "quorum"])
+def test_the_model_solution_and_another_right_one_are_green(exercise, name, other):
+    for answer in (exercise.solution(name), other):
+        said = exercise.answer(name, answer)
+        assert said.startswith("GREEN"), said
+
+
+def test_a_sequencer_that_counts_by_itself_is_red(exercise):
+    assert exercise.answer("number", COUNTS_CHILDREN).startswith("RED")
+    assert "no node in ZooKeeper" in exercise.answer("number", COUNTS_IN_PYTHON)
+
+
+@pytest.mark.parametrize(
+    ("name", "part", "instead", "because"),
+    [
+        ("number", "]) + 1", "])", "ZooKeeper counts from 0"),
+        ("quorum", "len(group) > total / 2", "len(group) >= total / 2", "both halves would decide"),
+        ("quorum", "> total / 2", "> sum(map(len, groups)) / 2", "counted among all three"),
+    ],
+)
+def test_a_typical_mistake_is_red_for_its_reason(exercise, name, part, instead, because):
+    said = exercise.mistake(name, part, instead)
+    assert said.startswith("RED"), said
+    assert because in said

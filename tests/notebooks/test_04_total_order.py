@@ -1,0 +1,90 @@
+"""What lesson 04 says, its run shows."""
+
+import pytest
+
+LESSON = "04-total-order"
+
+
+def test_a_number_alone_breaks_links_and_the_wait_mends_them(lesson):
+    assert "It was: hashes that follow the wrong entry" in lesson.shows("numbered")
+    assert "fork" not in lesson.value("dict(numbered.verdict.counts)")
+    assert lesson.value("ordered.verdict.valid") is True
+
+
+def test_the_answer_comes_first_until_the_regions_deliver_in_order(lesson):
+    assert "It was: answer" in lesson.shows("undelivered")
+    assert "Carol sees   Bob" not in lesson.shows("delivered")
+    assert "Every region saw the writes in the same order" in lesson.shows("delivered")
+
+
+FROM_THE_FILE = """
+import order
+
+def from_the_file(region):
+    with order.in_order(db[region], db.zookeeper(region), region) as number:
+        return number
+
+with lab.database(order.SCHEMA + order.TRIGGER) as db:
+    taken_home = lab.race(db, from_the_file, seconds=1)
+"""
+
+
+def test_the_readers_file_orders_writes_without_the_notebook(lesson):
+    assert "pghc" not in lesson.value("open('order.py').read()")
+    lesson.run(FROM_THE_FILE)
+    assert lesson.value("taken_home.verdict.valid") is True
+
+
+def test_a_file_that_the_reader_has_changed_is_kept(lesson):
+    lesson.run("open('order.py', 'a').write('# mine')")
+    assert "Saved as order2.py" in lesson.rerun("file")
+    assert lesson.value("open('order.py').read()").endswith("# mine")
+
+
+IN_SQL = '''
+def append(connection, zk, node_id):
+    return connection.execute("""
+        insert into chain select %(n)s, %(node)s::text, md5(%(n)s || %(node)s::text || coalesce(max(hash), ''))
+        from chain where zk_id = (select max(zk_id) from chain) returning zk_id""",
+        {"n": take_number(zk), "node": node_id}).fetchone()[0]
+'''
+COUNTS_ATTEMPTS = """
+def wait_for(connection, number, timeout):
+    for _ in range(int(timeout * 20)):
+        hashes = {0: ""} | dict(connection.execute("select zk_id, hash from chain").fetchall())
+        if number in hashes:
+            return hashes[number]
+        time.sleep(0.05)
+    raise TimeoutError
+"""
+BY_MAXIMUM = 'MAY_DELIVER = "new.zk_id = (select coalesce(max(zk_id), 0) + 1 from chain)  -- the next one"'
+OTHERS = {"numbered": IN_SQL, "wait": COUNTS_ATTEMPTS, "deliver": BY_MAXIMUM}
+
+
+@pytest.mark.parametrize("name", OTHERS)
+def test_the_model_solution_and_another_right_one_are_green(exercise, name):
+    for answer in (exercise.solution(name), OTHERS[name]):
+        said = exercise.answer(name, answer)
+        assert said.startswith("GREEN"), said
+
+
+GIVES_UP = 'raise TimeoutError(f"entry {number} has not arrived")'
+COUNTS_ON = 'connection.execute("select count(*) + 1 from chain").fetchone()[0]'
+
+
+@pytest.mark.parametrize(
+    ("name", "part", "instead", "because"),
+    [
+        ("numbered", "= take_number(zk)", f"= {COUNTS_ON}", "not from ZooKeeper"),
+        ("wait", GIVES_UP, 'return ""', "Your run: The chain breaks at 4"),
+        ("wait", "time.monotonic() + timeout", "time.monotonic() + 1", "before it arrived"),
+        ("wait", "zk_id = %s", "zk_id >= %s order by zk_id", "exactly that entry"),
+        ("wait", "time.monotonic() < deadline", "True", "you still waited"),
+        ("deliver", "new.zk_id = 1 or ", "", "the first entry has no predecessor"),
+        ("deliver", "zk_id = new.zk_id - 1", "zk_id < new.zk_id", "entry 2 is missing"),
+    ],
+)
+def test_a_typical_mistake_is_red_for_its_reason(exercise, name, part, instead, because):
+    said = exercise.mistake(name, part, instead)
+    assert said.startswith("RED"), said
+    assert because in said
