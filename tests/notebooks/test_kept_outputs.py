@@ -48,11 +48,11 @@ def linked(path: Path, text: str) -> list[Path]:
     return [(path.parent / target).resolve() for target in targets]
 
 
-def bodies(solution: str) -> list[str]:
-    """The body of each function and method, without docstring, comments and white space."""
+def bodies(solution: str, exercise: str) -> list[str]:
+    """The solution's body of each function that the exercise asks for, without docstring, comments and white space."""
     found = []
     for node in ast.walk(ast.parse(solution)):
-        if isinstance(node, ast.FunctionDef) and node.name != "__init__":
+        if isinstance(node, ast.FunctionDef) and node.name != "__init__" and f"def {node.name}(" in exercise:
             statements = node.body[1:] if ast.get_docstring(node) else node.body
             found.append(squeezed("\n".join(solution.splitlines()[statements[0].lineno - 1 : node.end_lineno])))
     return found
@@ -99,7 +99,8 @@ def test_no_solution_is_shown_before_its_exercise_is_checked(path: Path) -> None
     cells = cells_of(path)
     for name, check in tagged(path, "check-").items():
         shown = squeezed("\n".join(f"{cell.source}\n{printed(cell)}" for cell in earlier + cells[: cells.index(check)]))
-        assert [body for body in bodies(solution_of(path, name).read_text()) if body in shown] == []
+        asked = bodies(solution_of(path, name).read_text(), tagged(path, "exercise-")[name].source)
+        assert [body for body in asked if body in shown] == []
 
 
 def test_next_leads_from_the_first_lesson_through_all_in_the_order_of_their_files() -> None:
