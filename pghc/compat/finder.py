@@ -34,6 +34,8 @@ class OldNames:
 class _PresentModule(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
+        present = vars(module).get("__all__") or [name for name in vars(module) if not name.startswith("_")]
+        vars(module)["__all__"] = [*present, *_names_of(self.name)]
         vars(module)["__getattr__"] = partial(_moved, self.name)
 
 

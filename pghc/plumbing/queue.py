@@ -36,9 +36,9 @@ from pghc.errors import BadInput, ClusterError, Indefinite, PghcError, Unavailab
 from pghc.plumbing.arguments import canonical, deadline_after, remaining
 from pghc.plumbing.base import Base, Step, no_step
 from pghc.plumbing.fold import Cursor
+from pghc.plumbing.guards import CheckedStore
 from pghc.plumbing.housekeeping import Housekeeping
 from pghc.plumbing.sequencer import SEGMENT_SIZE, Sequencer
-from pghc.plumbing.store import Store
 from pghc.topology import View
 
 __all__ = ["BATCH_APPENDS", "FINAL", "MAX_IN_FLIGHT", "Call", "Queued"]
@@ -108,7 +108,7 @@ class Queued(Base):
     def _connect(self, segment_size: int = SEGMENT_SIZE, stalled: Callable[[int], None] = lambda _tip: None) -> None:
         """Open the region's connections, and start `Housekeeping`, which calls ``stalled``."""
         with ExitStack() as stack:
-            self.store = stack.enter_context(Store(self.view))
+            self.store = stack.enter_context(CheckedStore(self.view, self.check_chain))
             # Two sessions: ZooKeeper answers each in order, and reads would wait for entries that are being created
             self.sequencer = stack.enter_context(Sequencer(self.view, segment_size=segment_size))
             self.log = stack.enter_context(Sequencer(self.view, segment_size=segment_size))

@@ -61,7 +61,7 @@ class Causal(GroupCommit):
     def write(self, requests: Sequence[str], deadline: float | None = None) -> dict[str, Row]:
         """Append these in one entry of the log; returns the row of each. Raises as `append` does."""
         entry = Entry(self.node_id, tuple(requests))
-        position = self.sequencer.take(entry, self._left(requests, deadline))
+        position = self.sequencer.take(entry, self._deadline(requests, deadline) - time.monotonic())
         with may_have_happened(self.node_id, f"log position {position} is taken"):
             self.step("numbered")
             rows: dict[str, Row] = {}
@@ -78,7 +78,7 @@ class Causal(GroupCommit):
             cursor = self.store.wait_for(position - 1, 0)
             if cursor.position >= position - 1 or cursor.chain > position:  # or a new chain has begun
                 return
-            self._check_time(position, self._left(requests, deadline))
+            self._check_time(position, self._deadline(requests, deadline))
             try:
                 first = cursor.position + 1
                 ahead = self.log.read(first, min(position - 1, cursor.position + AHEAD_ENTRIES))
@@ -99,7 +99,7 @@ class Causal(GroupCommit):
             raise
         except PghcError:
             self.closed.wait(RETRY_SECONDS)
-        self._check_time(position, self._left(entry.requests, deadline))
+        self._check_time(position, self._deadline(entry.requests, deadline))
         return {}
 
     def complete(self, first: int, entries: Sequence[Entry]) -> None:
@@ -126,10 +126,8 @@ class Causal(GroupCommit):
         if settled < 0:
             return {}
         new, rows, requests = fold(cursor, entries[settled:], known)
-        if new != cursor:
-            self.check_chain(cursor.chain)
-            if not self.store.apply(cursor, new, rows, requests):
-                return {}
+        if new != cursor and not self.store.apply(cursor, new, rows, requests):
+            return {}
         return known | {request: row for (request, _, _), row in zip(requests, rows, strict=True)}
 
     def _count_unreplicated(self, entries: Sequence[Entry], requests: Sequence[str]) -> int:
@@ -140,17 +138,17 @@ class Causal(GroupCommit):
                 return number
         return len(entries)
 
-    def _check_time(self, position: int, seconds_left: float) -> None:
-        if self.closed.is_set() or seconds_left < 0:
+    def _check_time(self, position: int, deadline: float) -> None:
+        if self.closed.is_set() or time.monotonic() > deadline:
             raise Indefinite(
                 f"{self.node_id}: log position {position} is taken, but entries before it have not arrived in time",
                 "Its entry will be in the chain once they do. Retry with the same request id to see it",
                 node=self.node_id,
             )
 
-    def _left(self, requests: Sequence[str], deadline: float | None = None) -> float:
-        """Seconds until ``deadline``. Without one, until the last caller of these requests gives up."""
-        return (self.until(requests) if deadline is None else deadline) - time.monotonic()
+    def _deadline(self, requests: Sequence[str], given: float | None) -> float:
+        """The ``given`` deadline. Without one, the time at which the last caller of these requests gives up."""
+        return self.until(requests) if given is None else given
 
     # For released programs
 

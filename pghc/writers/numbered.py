@@ -23,7 +23,7 @@ class Numbered(Base):
 
     @cached_property
     def base(self) -> int:
-        """Where the chain of the first append began in the log: lesson 06 counts from here."""
+        """Where the chain of the first append began in the log: subclasses count from here."""
         return self.store.cursor().chain
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:

@@ -171,3 +171,10 @@ def test_a_released_variable_of_the_api_changes_its_settings(name: str, tmp_path
     (tmp_path / "token").write_text("a-token-for-this-test\n")
     value = str(tmp_path / "token") if API[name] == "token" else API[name]
     assert Settings.from_environment({name: value}) != Settings.from_environment({})
+
+
+def test_a_star_import_still_gives_the_names_that_have_moved() -> None:
+    names: dict[str, Any] = {}
+    with pytest.warns(DeprecationWarning, match="is now"):
+        exec("from pghc.writers import *\nfrom pghc.topology import *", names)  # noqa: S102
+    assert {"sent", "open_writer", "load", "Topology"} <= {*names}

@@ -73,7 +73,10 @@ def test_every_script_and_module_that_the_manual_runs_exists() -> None:
     scripts = re.findall(r"(?:cluster|scripts)/[\w./-]+\.(?:sh|py)", MANUAL)
     assert modules
     assert scripts
-    for name in (*(f"{module.replace('.', '/')}.py" for module in modules), *scripts):
+    for module in modules:
+        path = ROOT / module.replace(".", "/")
+        assert path.with_suffix(".py").exists() or (path / "__main__.py").exists(), module
+    for name in scripts:
         assert (ROOT / name).exists() or (ROOT / "pghc" / name).exists(), name
 
 

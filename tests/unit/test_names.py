@@ -19,7 +19,7 @@ ROOT = Path(__file__).parents[2]
 @pytest.mark.parametrize("name", dir(pghc))
 def test_a_public_name_is_no_subpackage_that_happens_to_be_called_so(name: str) -> None:
     __import__("pghc.verify.checker")  # its import sets pghc.verify
-    assert isinstance(getattr(pghc, name), ModuleType) is (name == "exercises")
+    assert isinstance(getattr(pghc, name), ModuleType) is (name in ("checks", "exercises"))
 
 
 def test_the_command_line_does_not_load_the_notebooks_packages() -> None:

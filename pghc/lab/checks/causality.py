@@ -15,7 +15,7 @@ Comment = dict[str, str | None]
 @checker
 def visible(visible: Callable[[list[Comment]], list[str]]) -> str:
     """`visible` gives the ids of the comments that may be shown, none before the one that it answers."""
-    thread: list[tuple[str, str | None]] = [("c", None), ("r", "c"), ("rr", "r"), ("x", None)]
+    thread: list[tuple[str, str | None]] = [("c", None), ("r", "c"), ("rr", "r"), ("x", None), ("a", "rr"), ("s", "c")]
     for size in range(len(thread) + 1):
         for arrived in permutations(thread, size):
             given: list[Comment] = [{"id": name, "reply_to": parent} for name, parent in arrived]

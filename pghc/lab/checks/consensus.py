@@ -58,6 +58,7 @@ def may_continue(may_go_on: Callable[[list[list[str]], int], list[str] | None]) 
         ([["a", "b"], ["c", "d"]], 4, None, "two of four are only half, and both halves would decide"),
         ([["a", "b"], ["c"]], 5, None, "a majority of five is three, and the largest group has two"),
         ([["a", "b"], ["c", "d", "e"]], 5, ["c", "d", "e"], "three of five are a majority"),
+        ([["a", "b", "c"], ["d"], ["e"]], 5, ["a", "b", "c"], "three of five are a majority"),
         ([["a"]], 1, ["a"], "one of one is a majority"),
         ([], 3, None, "no server is left"),
     ]

@@ -36,6 +36,7 @@ def truncation(safe_to_truncate: Callable[[Reports, dict[str, int]], int]) -> st
             6,
             "the primary was asked before its replicas, and it has reported no more than 6",
         ),
+        ([("us", 0, 9, [2, 9]), ("eu", 0, 9, [9, 9])], two, 9, "the newest replica counts, wherever it is in the list"),
         ([("us", 0, 9, [9, 9])], two, 0, "eu has reported nothing, so it may need all of the log"),
         ([("us", 0, 3, [3, 3]), ("eu", 0, 9, [9, 9]), ("us", 0, 8, [8, 8])], two, 8, "the later report of us counts"),
         (

@@ -39,8 +39,15 @@ def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], i
     with lab.database(CHAIN) as db:
         clients = {region: db.zookeeper(region) for region in lab.regions}
         append_in_turn(db, lambda region: answer(db[region], clients[region], region), lab.regions)
-        if not clients[lab.regions[-1]].get_children("/"):
-            raise Wrong("Your chain is right, but its numbers are not from ZooKeeper. Call take_number(zk).")
+        region = lab.regions[-1]
+        clients[region].create("/numbers/n-", sequence=True, makepath=True)  # a writer whose entry is on its way
+        expected = len(lab.regions) + 2
+        found = in_threads({region: partial(answer, db[region], clients[region], region)}, ANSWER_SECONDS)[region]
+        if found != expected:
+            raise Wrong(
+                f"Another writer took the number {expected - 1}, and its entry is on its way. You wrote entry {found} "
+                f"instead of {expected}, so your numbers are not from ZooKeeper. Use the result of take_number(zk)."
+            )
     return "While the regions take turns, your writer makes a valid chain with ZooKeeper's numbers."
 
 
