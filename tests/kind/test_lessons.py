@@ -1,4 +1,4 @@
-"""What the lesson on Kubernetes says, its run shows."""
+"""The run of the lesson on Kubernetes shows what its text says."""
 
 import re
 

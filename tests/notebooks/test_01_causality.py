@@ -1,4 +1,4 @@
-"""What lesson 01 says, its run shows."""
+"""The run of lesson 01 shows what its text says."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What lesson 02 says, its run shows."""
+"""The run of lesson 02 shows what its text says."""
 
 import pytest
 

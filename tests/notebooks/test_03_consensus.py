@@ -1,4 +1,4 @@
-"""What lesson 03 says, its run shows."""
+"""The run of lesson 03 shows what its text says."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""What lesson 04 says, its run shows."""
+"""The run of lesson 04 shows what its text says."""
 
 import pytest
 

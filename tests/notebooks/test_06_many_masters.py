@@ -1,4 +1,4 @@
-"""What lesson 06 says, its run shows."""
+"""The run of lesson 06 shows what its text says."""
 
 import re
 

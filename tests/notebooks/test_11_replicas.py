@@ -1,4 +1,4 @@
-"""What lesson 11 says, its run shows."""
+"""The run of lesson 11 shows what its text says."""
 
 import re
 

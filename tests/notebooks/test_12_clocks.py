@@ -1,4 +1,4 @@
-"""What lesson 12 says, its run shows."""
+"""The run of lesson 12 shows what its text says."""
 
 import re
 

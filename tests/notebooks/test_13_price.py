@@ -1,4 +1,4 @@
-"""What lesson 13 says, its run shows. Rates are compared only where orders of magnitude lie between them."""
+"""The run of lesson 13 shows what its text says. Rates are compared only where orders of magnitude lie between them."""
 
 import re
 

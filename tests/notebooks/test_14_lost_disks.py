@@ -1,4 +1,4 @@
-"""What lesson 14 says, its run shows."""
+"""The run of lesson 14 shows what its text says."""
 
 import re
 
