@@ -61,7 +61,7 @@ class Causal(GroupCommit):
     def write(self, requests: Sequence[str], deadline: float | None = None) -> dict[str, Row]:
         """Append these in one entry of the log; returns the row of each. Raises as `append` does."""
         entry = Entry(self.node_id, tuple(requests))
-        position = self.sequencer.take(entry, self._deadline(requests, deadline) - time.monotonic())
+        position = self.sequencer.take(entry, self._left(requests, deadline))
         with may_have_happened(self.node_id, f"log position {position} is taken"):
             self.step("numbered")
             rows: dict[str, Row] = {}
@@ -145,6 +145,9 @@ class Causal(GroupCommit):
                 "Its entry will be in the chain once they do. Retry with the same request id to see it",
                 node=self.node_id,
             )
+
+    def _left(self, requests: Sequence[str], deadline: float | None = None) -> float:
+        return self._deadline(requests, deadline) - time.monotonic()
 
     def _deadline(self, requests: Sequence[str], given: float | None) -> float:
         """The ``given`` deadline. Without one, the time at which the last caller of these requests gives up."""
