@@ -6,11 +6,12 @@ import functools
 import subprocess
 import threading
 from collections.abc import Iterator
+from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, expect
+from playwright.sync_api import Browser, Page, expect
 from waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
@@ -54,6 +55,10 @@ def test_every_lesson_and_every_page_of_the_manual_is_in_the_site(site: Path) ->
         assert path.stem == "index" or (site / f"docs/{path.stem}.html").exists(), path
 
 
+def fits(page: Page, width: int) -> bool:
+    return page.evaluate("document.documentElement.scrollWidth") <= width
+
+
 def test_no_page_scrolls_sideways_every_picture_is_there_and_no_other_host_is_asked(
     chromium: Browser, site: Path, base: str
 ) -> None:
@@ -74,7 +79,8 @@ def test_no_page_scrolls_sideways_every_picture_is_there_and_no_other_host_is_as
         page.goto(base + name)
         for width in (400, 900, 1600):
             page.set_viewport_size({"width": width, "height": 900})
-            assert page.evaluate("document.documentElement.scrollWidth") <= width, (name, width)
+            # A recording draws itself again in the next frame
+            until(f"{name} fits into {width} px", partial(fits, page, width))
         broken = "[...document.images].filter((each) => !each.complete || !each.naturalWidth).map((each) => each.src)"
         assert page.evaluate(broken) == [], name
         pictures += page.evaluate("document.images.length")
