@@ -17,6 +17,8 @@ from pghc.cluster.local.embedded import Embedded
 
 #: These lessons need Kubernetes.
 ON_KIND = ("15", "16")
+#: Of an older release, CI runs only these lessons. The newest release has a later version of each of the others.
+CORE = ("03", "04", "05", "06")
 PARTS = 5
 CELL_SECONDS = 300
 MARKS = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -30,10 +32,13 @@ def lessons_of(commit: str) -> list[str]:
     return [file.stem for file in files if file.suffix == ".ipynb" and not file.name.startswith(ON_KIND)]
 
 
-def part(number: int) -> list[tuple[str, str]]:
+def part(number: int) -> list[object]:
     """The name and the release of each lesson in part 1 to `PARTS`."""
     lessons = sorted((name, release) for release in RELEASES for name in lessons_of(release))
-    return lessons[number - 1 :: PARTS]
+    newest = next(iter(RELEASES))
+    always = [(name, release) for name, release in lessons if release == newest or name.startswith(CORE)]
+    others = [pytest.param(*lesson, marks=pytest.mark.exhaustive) for lesson in lessons if lesson not in always]
+    return [*always, *others][number - 1 :: PARTS]
 
 
 def check_after_running(name: str, tree: Path, cluster: Embedded) -> str:
