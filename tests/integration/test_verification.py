@@ -229,7 +229,7 @@ def test_a_region_that_lacks_what_another_got_after_its_verdict_is_behind_and_no
                     load(last, [*rows[:10], rows[11]])
                 return found
 
-        monkeypatch.setattr(auditing, "open_primary", Overtaken)
+        monkeypatch.setattr(auditing, "Primary", Overtaken)
         verdict, each = audit_regions(views)
         assert [each[name].valid for name in views] == [True, True, None]
         assert str(verdict).startswith(f"Unknown: {list(views)[-1]}: entry 11 has not arrived yet")
@@ -260,7 +260,7 @@ def test_regions_are_compared_as_they_stood_when_each_was_judged(
                         load(primary, now)
                 return found
 
-        monkeypatch.setattr(auditing, "open_primary", Overtaken)
+        monkeypatch.setattr(auditing, "Primary", Overtaken)
         verdict, _ = audit_regions(views)
         assert judged == [primary.node for primary in primaries]
         assert str(verdict) == "Valid: 10 entries, every link holds, 3 regions agree."

@@ -185,7 +185,15 @@ class World:
             self.at = new
             return True
 
+        self.check_chain(old.chain)
         return self.call("apply", timeout, effect)
+
+    def check_chain(self, chain: int) -> None:
+        """A plain store checks nothing."""
+
+    def checked_store(self, _view: object, check: Callable[[int], None]) -> World:
+        self.check_chain = check
+        return self
 
     def heard(self, within: float) -> None:
         """Nothing: so the cursor is asked for, and that can go wrong."""
@@ -288,6 +296,7 @@ def opened(name: str, world: World) -> Iterator[Any]:
     clock = SimpleNamespace(monotonic=lambda: world.now) if world.delays is not None else time
     stands_in = {
         "Store": lambda *_: world,
+        "CheckedStore": world.checked_store,
         "LoneStore": lambda *_: world,
         "CheckedSequencer": world.checked,
         "Sequencer": lambda *_, **__: world,
