@@ -184,9 +184,10 @@ def test_a_drained_region_loses_nothing_and_a_budget_keeps_the_quorum_of_the_oth
 
     zookeeper = "app.kubernetes.io/component=zookeeper"
     kubectl(kind, "create", "pdb", "quorum", "-n", first, "--selector", zookeeper, "--min-available", "1")
+    options = ["--pod-selector", zookeeper, "--delete-emptydir-data", "--timeout", "3s"]
     try:
         with pytest.raises(ClusterError, match="would violate the pod's disruption budget"):
-            kubectl(kind, "drain", "-l", f"{REGION_LABEL}={first}", "--pod-selector", zookeeper, "--timeout", "3s")
+            kubectl(kind, "drain", "-l", f"{REGION_LABEL}={first}", *options)
     finally:
         kubectl(kind, "delete", "pdb", "quorum", "-n", first)
     rows = [event.value for event in done.events() if event.type == "ok" and event.op == "append"]
