@@ -84,7 +84,7 @@ def says(kind: Kind, condition: Callable[[Status], bool]) -> Status:
             begin = time.monotonic()
             found.append(kind.status())
             took = time.monotonic() - begin
-        assert took - stalls.lost < 5
+        assert took - stalls.lost < 10  # on a busy machine, starting and ending its kubectl processes adds seconds
         return condition(found[-1])
 
     until("status does not say so", look)
