@@ -31,7 +31,7 @@ use_cluster
 # 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names. Older images limit the processor and memory of
 # kindnet, which then delays connections under our NetworkPolicies
 stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
-# What node-image/build.sh makes, and what it made while it compiled Kubernetes
+# The image of node-image/build.sh, and that of its older version, which compiled Kubernetes
 own_images=(kindest/node:v1.34.3-debian kindest/node:v1.34.4-source)
 
 # At the end of a failed or interrupted start: print the servers that are not ready, Kubernetes' warnings, and the ends of logs

@@ -1,4 +1,4 @@
-# Typical wrong answers: forgetting the first entry, which then waits for ever; accepting any earlier entry; waiting for
+# Typical wrong answers: forgetting the first entry, which then waits forever; accepting any earlier entry; waiting for
 # the arriving entry itself.
 
 MAY_DELIVER = """

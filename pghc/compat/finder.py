@@ -46,7 +46,7 @@ class _RemovedModule(Loader):
 
 
 def _names_of(old: str) -> list[str]:
-    """What ``from OLD import *`` gives."""
+    """The names that ``from OLD import *`` imports."""
     names = [name for name in MOVED[old] if name != REST]
     if REST in MOVED[old]:
         names += [name for name in vars(import_module(MOVED[old][REST])) if not name.startswith("_")]

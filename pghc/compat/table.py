@@ -167,7 +167,7 @@ MOVED: dict[str, dict[str, str]] = {
         "NeverGiven": "pghc.api.reads",
     },
     #
-    # What both backends share
+    # Code that both backends share
     "pghc.cluster": {
         "BACKENDS": "pghc.cluster.backends",
         "open_backend": "pghc.cluster.backends",

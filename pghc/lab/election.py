@@ -38,10 +38,10 @@ class Given(NamedTuple):
 
 @dataclass(repr=False)
 class Observation:
-    """What clients got before, during and after a fault. All times are seconds since the clients began.
+    """The numbers given before, during and after a fault. All times are seconds since the clients began.
 
-    The fault was ordered at ``began``, and was certainly in force from ``in_force`` to ``ended``. ``leaders``: from
-    when on which region led, or None.
+    The fault was ordered at ``began``, and was certainly in force from ``in_force`` to ``ended``. ``leaders`` has
+    the time of each change of leader, and the new leader's region or None.
     """
 
     given: list[Given] = field(default_factory=list)

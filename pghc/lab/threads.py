@@ -1,4 +1,4 @@
-"""Runs a reader's code with a time limit, because it may wait for ever."""
+"""Runs a reader's code with a time limit, because it may wait forever."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ ENTRIES_IN_FLIGHT = 2
 STALLED_SECONDS = 0.5
 #: How long the next entry waits for callers that were just answered, as a share of the time that their entry took.
 LINGER_SHARE = 1 / 6
-#: The most that one transaction inserts for other writers.
+#: The most entries that a transaction inserts for other writers.
 AHEAD_ENTRIES = 64
 
 

@@ -1,4 +1,4 @@
-"""A chain that is begun during a run, as a fault, and what is left to judge of the history afterwards."""
+"""Starts a new chain during a run, as a fault, and keeps the part of the history that can still be judged."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class ChainBeginner:
             return self._span.result(timeout)
         except TimeoutError as error:
             raise ClusterError(
-                f"a new chain could not be begun during the run within {timeout:g} s",
+                f"could not start a new chain during the run within {timeout:g} s",
                 "The regions may hold different chains. `pghc begin` begins a new one in all of them.",
             ) from error
 
@@ -79,7 +79,7 @@ def leave_out(part: Path, begun: Sequence[tuple[int, int]]) -> Path:
 
 
 def _of_new_chain(events: Iterable[Event], first: int, last: int) -> Iterator[Event]:
-    """The events that may concern the chain that was begun between the times ``first`` and ``last``.
+    """The events that may concern the chain that started between the times ``first`` and ``last``.
 
     An append that was in flight then went to either chain, so it becomes indefinite. Such a read is left out. Later
     requests are those of new clients, because the entries that the old ones have seen are gone.
@@ -92,7 +92,7 @@ def _of_new_chain(events: Iterable[Event], first: int, last: int) -> Iterator[Ev
         elif invocation := in_flight.pop(operation, None):
             if event.op == "append" and event.time >= first:
                 yield invocation
-                yield event._replace(type="info", value=None, error="a chain was begun meanwhile")
+                yield event._replace(type="info", value=None, error="a new chain started meanwhile")
         else:
             yield event._replace(process=f"{event.process}'")
     yield from in_flight.values()

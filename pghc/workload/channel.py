@@ -1,7 +1,7 @@
 """A child process that exchanges objects with its parent, and ends with it.
 
-The child leads a process group. Ctrl-C therefore reaches only the parent, and whatever a user's writer has started ends
-with the child.
+The child leads a process group. Ctrl-C therefore reaches only the parent, and any process that a user's writer has
+started ends with the child.
 """
 
 from __future__ import annotations

@@ -72,7 +72,7 @@ class Crew(Stopwatch, ABC):
     def begun(self, timeout: float = 90.0) -> list[tuple[int, int]]:
         """When each `begin_chain` started and ended, in nanoseconds of the history's clock.
 
-        Waits for those that have not ended. Raises `ClusterError`.
+        Waits for unfinished calls. Raises `ClusterError`.
         """
         return []
 

@@ -25,7 +25,7 @@ MARKS = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 def lessons_of(commit: str) -> list[str]:
-    """Those that need no Kubernetes. There are none in a clone that lacks the commit."""
+    """The commit's lessons that do not need Kubernetes. The list is empty if the clone lacks the commit."""
     command = ["git", "ls-tree", "--name-only", commit, "notebooks/"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     files = [Path(line) for line in done.stdout.splitlines()]

@@ -1,4 +1,4 @@
-"""What released programs do with the clients of a run."""
+"""Released programs can still control the clients of a run."""
 
 from __future__ import annotations
 

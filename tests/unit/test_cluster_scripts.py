@@ -42,7 +42,7 @@ def test_a_user_who_may_not_use_the_engine_is_told_the_group(machine: Machine) -
 
 
 def reaches_conda_forge(machine: Machine, fault: str = "") -> Path:
-    """A stand-in for `pghc.cluster.conda`, which first runs ``fault``. Returns the log of what it was asked for."""
+    """A stand-in for `pghc.cluster.conda`, which first runs ``fault``. Returns the log of its requests."""
     asked = machine.checkout / "fetched"
     programs = machine.checkout / "conda-forge"
     for program in ("kind", "kubectl"):

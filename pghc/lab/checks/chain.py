@@ -76,7 +76,7 @@ def wrong_entries(lab: Lab, query: str) -> str:
 
 
 def _cases() -> list[tuple[str, list[Row], int | None, str]]:
-    """What each chain is, its rows, its first wrong entry, and the reason."""
+    """For each chain: its description, its rows, its first wrong entry, and the reason."""
     valid = list(extend(None, ["us-east", "eu-west", "eu-west", "ap-south", "us-east"]))
     rival = successor(valid[1], "ap-south")
     skipping = Row(4, "ap-south", link(4, "ap-south", valid[1].hash))

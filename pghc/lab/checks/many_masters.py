@@ -51,7 +51,7 @@ def _database(lab: Lab, schema: str) -> Database:
 
 
 def _plain(db: Database, alice: str, bob: str, query: str) -> str:
-    """What went wrong with plain replication."""
+    """A description of the anomaly under plain replication."""
     with db.hold(ALICE):
         for name, region, statements in (("alice", ALICE, alice), ("bob", BOB, bob)):
             with _blaming(name), db[region].transaction():
@@ -65,7 +65,7 @@ def _plain(db: Database, alice: str, bob: str, query: str) -> str:
 
 
 def _ordered(db: Database, alice: str, bob: str, query: str) -> str:
-    """What happened to Bob's transaction in order."""
+    """The outcome of Bob's transaction through the writer."""
 
     def write(region: str, statements: str) -> None:
         with db.writer(region).transaction() as connection:

@@ -22,7 +22,7 @@ WISHES = ("tea", "coffee", "water", "juice")
 
 
 class State(NamedTuple):
-    """What each server has accepted, the value that a quorum has decided, and the steps that led here."""
+    """Each server's accepted value, the value that a quorum has decided, and the steps that led here."""
 
     servers: dict[str, Accepted]
     decided: str | None

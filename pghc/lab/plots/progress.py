@@ -90,7 +90,7 @@ def _progress_heading(seconds: Sequence[float], has: Mapping[str, Sequence[int]]
     most = max(gained.values())
     if most == gained[slow]:
         return f"{name}: every server got {most:,} entries meanwhile; {end}"
-    return f"{name}: {slow} got {gained[slow] or 'no'} entries meanwhile, others up to {most:,}; {end}"
+    return f"{name}: {slow} got {gained[slow] or 'no'} entries while others got up to {most:,}; {end}"
 
 
 @dataclass(frozen=True)
