@@ -1,5 +1,6 @@
 """A database of one's own: its life, its replication, and that the lab beside it is undisturbed."""
 
+import socket
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -55,6 +56,16 @@ def test_inserts_updates_and_deletes_reach_every_region_and_close_leaves_nothing
     assert traces(cluster) == set()
     with pytest.raises(BadInput, match="closed"):
         db[US]
+
+
+def test_a_client_that_gave_up_during_its_login_does_not_make_close_fail(cluster, db):
+    address = db.conninfo(US)
+    startup = b"\0\3\0\0user\0pghc\0database\0pghc\0\0"  # protocol 3.0
+    with socket.create_connection((address["host"], address["port"]), timeout=10) as client:
+        client.sendall((len(startup) + 4).to_bytes(4) + startup)
+        assert client.recv(1) == b"R"  # the server asks for the password
+        db.close()
+    assert traces(cluster) == set()
 
 
 def test_a_hold_stops_one_direction_until_its_outermost_block_ends(db):
