@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from itertools import permutations
 from typing import NamedTuple
 
+from pghc.cluster.connections import Connection, value
 from pghc.cluster.databases import slot, subscription
-from pghc.cluster.failover.servers import Connection, value
 from pghc.cluster.mesh import SUBSCRIPTIONS
 from pghc.errors import ClusterError
 from pghc.topology import Pair

@@ -26,7 +26,7 @@ from psycopg import sql
 
 from pghc import core
 from pghc.cluster import settings
-from pghc.cluster.failover.servers import PATIENCE, Connection, connected, value, zookeeper
+from pghc.cluster.connections import PATIENCE_SECONDS, Connection, connected, value, zookeeper
 from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription
 from pghc.errors import BadInput, ClusterError
 from pghc.topology import View
@@ -239,36 +239,38 @@ def _drop_database(view: View, name: str) -> None:
 def _forget_numbers(view: View, name: str) -> None:
     with zookeeper(view) as client:
         path = order_path(name)
-        if client.exists_async(path).get(timeout=PATIENCE):
+        if client.exists_async(path).get(timeout=PATIENCE_SECONDS):
             sequencer = core.Sequencer(client, path)
             sequencer.forget(sequencer.last(sync=True))
-            client.delete_async(path).get(timeout=PATIENCE)
-        client.sync_async("/").get(timeout=PATIENCE)  # a client of another region may have created the newest node
+            client.delete_async(path).get(timeout=PATIENCE_SECONDS)
+        # A client of another region may have created the newest node
+        client.sync_async("/").get(timeout=PATIENCE_SECONDS)
         _delete_tree(client, folder_path(name))
 
 
 def _delete_tree(client: KazooClient, root: str) -> None:
     """Delete nodes in batches, because kazoo's recursive deletion waits for a quorum once per node."""
-    deadline = time.monotonic() + PATIENCE
-    while client.exists_async(root).get(timeout=PATIENCE):  # a batch fails if a client has changed one of its nodes
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    # A batch fails if a client has changed one of its nodes
+    while client.exists_async(root).get(timeout=PATIENCE_SECONDS):
         if time.monotonic() > deadline:
             raise ClusterError(f"a client still creates nodes in ZooKeeper's {root}", "Stop it, and try again.")
         paths = [root]
         for path in paths:
             with suppress(NoNodeError):
-                paths += [f"{path}/{child}" for child in client.get_children_async(path).get(timeout=PATIENCE)]
+                paths += [f"{path}/{child}" for child in client.get_children_async(path).get(timeout=PATIENCE_SECONDS)]
         while paths:
             batch = client.transaction()
             for _ in range(min(len(paths), 100)):
                 batch.delete(paths.pop())
-            batch.commit_async().get(timeout=PATIENCE)
+            batch.commit_async().get(timeout=PATIENCE_SECONDS)
 
 
 def _until_none(connection: Connection, count: str, name: str) -> None:
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + PATIENCE_SECONDS
     while value(connection, count, name):
         if time.monotonic() > deadline:
-            raise ClusterError(f"the replication of {name} did not stop within {PATIENCE:g} s", "Try again.")
+            raise ClusterError(f"the replication of {name} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")
         time.sleep(0.02)  # there is no notification of a process's end
 
 

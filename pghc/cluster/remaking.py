@@ -13,8 +13,8 @@ import psycopg
 
 from pghc.cluster import bootstrap
 from pghc.cluster.changes import FUNCTIONS, TABLES, TRIGGER_FUNCTIONS, Changes
+from pghc.cluster.connections import Connection, connected, value, zookeeper
 from pghc.cluster.failover.joining import Side, join
-from pghc.cluster.failover.servers import Connection, connected, value, zookeeper
 from pghc.cluster.mesh import drop_subscription, subscription
 from pghc.errors import ClusterError
 from pghc.plumbing import terms

@@ -175,6 +175,15 @@ MOVED: dict[str, dict[str, str]] = {
     "pghc.cluster.failover.joining": {
         "complete": "pghc.cluster.failover.joining:insert_missing",
     },
+    "pghc.cluster.failover.servers": {
+        "ANSWER": "pghc.cluster.failover.servers:ANSWER_SECONDS",
+        "Connection": "pghc.cluster.connections",
+        "OTHER_SCHEMA": "pghc.cluster.connections",
+        "PATIENCE": "pghc.cluster.connections:PATIENCE_SECONDS",
+        "connected": "pghc.cluster.connections",
+        "value": "pghc.cluster.connections",
+        "zookeeper": "pghc.cluster.connections",
+    },
     "pghc.cluster.replacement": {
         "Servers": "pghc.cluster.failover.servers",
         "TooFarBehind": "pghc.cluster.failover.promotion",
@@ -243,6 +252,7 @@ MOVED: dict[str, dict[str, str]] = {
     #
     # Servers on Kubernetes
     "pghc.cluster.kubernetes.manifests": {"main": "pghc.cluster.kubernetes.manifests.__main__"},
+    "pghc.cluster.kubernetes.once": {REST: "pghc.cluster.kubernetes.manifests.once"},
     "pghc.lab.kubernetes": {REST: "pghc.compat.lessons.kubernetes"},
     #
     # The lessons

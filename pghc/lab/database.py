@@ -25,7 +25,7 @@ from psycopg import sql
 
 from pghc.cluster import Backend, arrival, databases
 from pghc.cluster.arrival import Arrival
-from pghc.cluster.failover.servers import Connection
+from pghc.cluster.connections import Connection
 from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.lab import tracing

@@ -10,7 +10,7 @@ from typing import Any
 
 from psycopg import sql
 
-from pghc.cluster.failover.servers import Connection
+from pghc.cluster.connections import Connection
 from pghc.lab.writes import Message
 
 __all__ = ["trace", "writes"]

@@ -12,7 +12,7 @@ from waiting import until
 from pghc import Lab
 from pghc.cli import servers
 from pghc.cluster import changes
-from pghc.cluster.failover.servers import connected
+from pghc.cluster.connections import connected
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import ClusterError
 from pghc.plumbing.connections import libpq_options

@@ -16,8 +16,8 @@ from clusters import now
 from replacing import EXACT, data_of, followers
 from waiting import until
 
+from pghc.cluster.connections import connected, value
 from pghc.cluster.failover import joining, promotion
-from pghc.cluster.failover.servers import connected, value
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import subscription, wait_for_mesh
 from pghc.errors import BadInput, ClusterError, Indefinite
@@ -467,7 +467,7 @@ def test_a_promotion_that_ends_before_the_primary_works_says_so_and_goes_on_wher
     for lost in (*others, view.primary()):
         lossy.lose(lost)
     with monkeypatch.context() as patch, Mutex(view, "begin") as mutex, mutex.hold(10):
-        patch.setattr(joining, "PATIENCE", 0.1)
+        patch.setattr(joining, "PATIENCE_SECONDS", 0.1)
         with pytest.raises(Indefinite, match=f"{left} is {region}'s new primary, but does not work"):
             lossy.promote(region)
     if how == "up":

@@ -31,7 +31,7 @@ from pghc.cluster.kubernetes import status as looking
 from pghc.cluster.kubernetes.access import Access
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests import REGION_LABEL, control_node_port, node_port
-from pghc.cluster.kubernetes.once import new_passwords
+from pghc.cluster.kubernetes.manifests.once import new_passwords
 from pghc.cluster.kubernetes.programs import ENGINE, MEANT, environment
 from pghc.cluster.losses import FORMER, GONE
 from pghc.cluster.probes import probe

@@ -26,7 +26,7 @@ from pghc.cluster.kubernetes.manifests import (
     volumes,
     write,
 )
-from pghc.cluster.kubernetes.once import (
+from pghc.cluster.kubernetes.manifests.once import (
     missing_certificates,
     missing_secrets,
     missing_states,

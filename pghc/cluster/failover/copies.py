@@ -5,9 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 
 from pghc.cluster import databases
+from pghc.cluster.connections import connected, value, zookeeper
 from pghc.cluster.failover.joining import Side, make_physical_slots, prepare, settle
 from pghc.cluster.failover.promotion import TooFarBehind, promote, truncated_to
-from pghc.cluster.failover.servers import Say, Servers, connected, value, zookeeper
+from pghc.cluster.failover.servers import Say, Servers
 from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.plumbing import terms

@@ -13,17 +13,8 @@ import psycopg
 from psycopg import sql
 
 from pghc.cluster import databases, settings
-from pghc.cluster.failover.servers import (
-    ANSWER,
-    OTHER_SCHEMA,
-    PATIENCE,
-    Connection,
-    Say,
-    Servers,
-    connected,
-    value,
-    zookeeper,
-)
+from pghc.cluster.connections import OTHER_SCHEMA, PATIENCE_SECONDS, Connection, connected, value, zookeeper
+from pghc.cluster.failover.servers import ANSWER_SECONDS, Say, Servers
 from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription, reset, subscription
 from pghc.errors import ClusterError, PghcError
 from pghc.plumbing import terms
@@ -173,7 +164,7 @@ def _release(connection: Connection, slot: str) -> None:
 
 
 def _drop_slot(connection: Connection, slot: str) -> None:
-    end = time.monotonic() + ANSWER
+    end = time.monotonic() + ANSWER_SECONDS
     while True:
         _release(connection, slot)  # a deposed reader may reconnect before the slot is dropped
         try:
@@ -217,7 +208,7 @@ def insert_missing(view: View) -> None:
         tip, cursor = log.tip(), store.cursor()
         if log.ordering(cursor.chain) != "log":
             return
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + PATIENCE_SECONDS
         while cursor.position < tip and time.monotonic() < end:
             first = cursor.position + 1
             entries = log.read(first, min(tip, cursor.position + AHEAD))
@@ -240,7 +231,7 @@ def begin(views: Sequence[View]) -> None:
 @contextmanager
 def _alone(view: View) -> Iterator[None]:
     """Hold the lock of whoever changes subscriptions: joining would disturb the beginning of a chain."""
-    with Mutex(view, "begin") as mutex, mutex.hold(PATIENCE + ANSWER):
+    with Mutex(view, "begin") as mutex, mutex.hold(PATIENCE_SECONDS + ANSWER_SECONDS):
         yield
 
 

@@ -6,8 +6,9 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
+from pghc.cluster.connections import PATIENCE_SECONDS, connected, zookeeper
 from pghc.cluster.failover.joining import settle_with
-from pghc.cluster.failover.servers import ANSWER, PATIENCE, Say, Servers, connected, zookeeper
+from pghc.cluster.failover.servers import ANSWER_SECONDS, Say, Servers
 from pghc.errors import BadInput, ClusterError, Conflict, Indefinite, PghcError, Unavailable
 from pghc.plumbing import terms
 from pghc.plumbing.terms import Term
@@ -125,7 +126,7 @@ def _standings(view: View, names: Sequence[str]) -> dict[str, tuple[int, str, in
                from pghc.cursor where pg_is_in_recovery()"""
     found = {}
     for name in names:
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + PATIENCE_SECONDS
         with suppress(ClusterError), connected(view, name) as connection:
             connection.execute(resume)
             settled, before = False, None
@@ -144,7 +145,7 @@ def _standings(view: View, names: Sequence[str]) -> dict[str, tuple[int, str, in
 def truncated_to(client: Client, region: str) -> tuple[int, int]:
     """The log position up to which the region allows truncation, and the version of that report."""
     path = f"{APPLIED}/{region}"
-    create_if_missing(client, path, b"0", ANSWER, makepath=True)
-    client.sync_async(path).get(timeout=ANSWER)
-    data, stat = client.get_async(path).get(timeout=ANSWER)
+    create_if_missing(client, path, b"0", ANSWER_SECONDS, makepath=True)
+    client.sync_async(path).get(timeout=ANSWER_SECONDS)
+    data, stat = client.get_async(path).get(timeout=ANSWER_SECONDS)
     return reported(data), stat.version

@@ -8,7 +8,7 @@ from functools import partial
 import psycopg
 
 from pghc.chain import ROOT, Row, extend, link, successor
-from pghc.cluster.failover.servers import Connection
+from pghc.cluster.connections import Connection
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab

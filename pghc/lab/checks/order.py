@@ -11,7 +11,7 @@ import psycopg
 from kazoo.client import KazooClient
 
 from pghc.chain import ROOT, Row, extend, link
-from pghc.cluster.failover.servers import Connection
+from pghc.cluster.connections import Connection
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, append_in_turn
 from pghc.lab.database import Database

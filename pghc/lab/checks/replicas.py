@@ -8,7 +8,7 @@ from typing import Any
 
 import psycopg
 
-from pghc.cluster.failover.servers import Connection, value
+from pghc.cluster.connections import Connection, value
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab

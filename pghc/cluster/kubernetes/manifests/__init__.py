@@ -182,7 +182,7 @@ def services(topology: Topology, region: str, overlay: Overlay, prefix: str = ""
         return named_service(node.name, node.role, node.region) | {"spec": spec}
 
     def primary_of(other: str) -> Json:
-        """Leads to another region's primary. See `pghc.cluster.kubernetes.once` for the region's own."""
+        """Leads to another region's primary. See the module `once` for the region's own."""
         port = SERVICES["primary"]["postgres"]
         ports = [{"name": "postgres", "port": port, "targetPort": writable_gateway_port(topology, other)}]
         behind = {"selector": behind_gateway, "ports": ports}

@@ -11,8 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import get_args
 
-from pghc.cluster.kubernetes import once
-from pghc.cluster.kubernetes.manifests import Images, Json, Overlay, cut, kind_config, write
+from pghc.cluster.kubernetes.manifests import Images, Json, Overlay, cut, kind_config, once, write
 from pghc.cluster.local.ports import is_free
 from pghc.cluster.settings import PORTS
 from pghc.cluster.topologies import load, parse

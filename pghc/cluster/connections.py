@@ -1,0 +1,60 @@
+"""An administrator's connections to the servers. Their errors name the server and give a remedy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import psycopg
+from kazoo.exceptions import KazooException
+
+from pghc.errors import ClusterError, Unavailable
+from pghc.plumbing.connections import BoundedConnection, libpq_options
+from pghc.plumbing.zookeeper import LOST, Client, connect
+from pghc.topology import View
+
+__all__ = ["OTHER_SCHEMA", "PATIENCE_SECONDS", "Connection", "connected", "value", "zookeeper"]
+
+Connection = psycopg.Connection[Any]
+
+#: How long a change may need to take effect.
+PATIENCE_SECONDS = 20.0
+#: Errors of a server whose schema is of another version.
+OTHER_SCHEMA = (psycopg.errors.UndefinedTable, psycopg.errors.UndefinedColumn, psycopg.errors.UndefinedFunction)
+
+
+@contextmanager
+def zookeeper(view: View) -> Iterator[Client]:
+    client = connect(view)
+    try:
+        yield client
+    except LOST as error:
+        raise Unavailable(
+            f"{view.region}: learn who the primary is: the connection to ZooKeeper was lost",
+            "A quorum is more than half of the servers: see `pghc status`; then try again",
+        ) from error
+    except KazooException as error:
+        raise ClusterError(f"{view.region}: ZooKeeper refused: {type(error).__name__}") from error
+    finally:
+        client.end()
+
+
+@contextmanager
+def connected(view: View, node: str) -> Iterator[Connection]:
+    """A superuser's connection. Every error inside the block becomes a `ClusterError` that names the node."""
+    try:
+        with BoundedConnection.connect(**libpq_options(view.conninfo(node, admin=True)), autocommit=True) as connection:
+            connection.seconds = PATIENCE_SECONDS
+            yield connection
+    except psycopg.Error as error:
+        why = " ".join(str(error).split()) or type(error).__name__
+        remedy = "See `pghc status`; `pghc up`, then the same again"
+        if isinstance(error, OTHER_SCHEMA):
+            remedy = "The lab's tables were changed by hand. A new chain restores them: `pghc begin`"
+        raise ClusterError(f"{node}: {why}", remedy, node=node) from error
+
+
+def value(connection: Connection, query: str, *parameters: Any) -> Any:
+    row = connection.execute(query.encode(), parameters or None).fetchone()
+    return row and row[0]
