@@ -23,7 +23,7 @@ from typing import Any
 
 import httpx
 
-from pghc.cluster.local.processes import Command, Processes
+from pghc.cluster.local.processes import Children, Command
 from pghc.cluster.surroundings import python_environment
 from pghc.cluster.wan import Wan
 from pghc.errors import ClusterError
@@ -81,7 +81,7 @@ class Member:
         return found
 
 
-async def begin(topology: Topology, directory: Path, processes: Processes, wan: Wan) -> dict[str, Member]:
+async def begin(topology: Topology, directory: Path, processes: Children, wan: Wan) -> dict[str, Member]:
     """Start a member in each region and let the central one lead."""
     clients, peers = ({name: free_port() for name in topology.names} for _ in range(2))
     dialled = {
@@ -125,7 +125,7 @@ async def begin(topology: Topology, directory: Path, processes: Processes, wan: 
 async def serve(topology: Topology) -> None:
     """Print the members' addresses, and run them until standard input ends."""
     with tempfile.TemporaryDirectory(prefix="pghc-etcd-") as directory:
-        processes, wan = Processes(), Wan(as_seen_from_the_sea(topology))
+        processes, wan = Children(), Wan(as_seen_from_the_sea(topology))
         try:
             members = await begin(topology, Path(directory), processes, wan)
             print(json.dumps({name: member.url for name, member in members.items()}), flush=True)

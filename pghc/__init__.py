@@ -21,7 +21,9 @@ _NAMES = {
     "pghc.compat.lessons": ["exercises"],
     "pghc.compat.lessons.board": ["Board", "watch_chain"],
     "pghc.compat.lessons.capstone": ["answered", "ordeal", "own_writer", "under_nemesis"],
+    "pghc.compat.lessons.journals": ["judged", "lamport", "links", "pasts", "vectors"],
     "pghc.compat.lessons.judging": ["SequencedWriter", "judge", "judge_pages", "time_steps"],
+    "pghc.compat.lessons.plots": ["judgements", "rewrites"],
     "pghc.compat.lessons.repair": ["skip_what_waits"],
     "pghc.compat.lessons.seats": ["STAMP", "Seats", "Tally"],
     "pghc.compat.lessons.sessions": [
@@ -34,21 +36,20 @@ _NAMES = {
         "wait_for_news",
     ],
     "pghc.compat.lessons.sleeper": ["Sleeper", "hold_and_sleep"],
+    "pghc.compat.lessons.transaction": ["OpenTransaction"],
     "pghc.compat.plumbing": ["sent"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
     "pghc.lab": ["checks"],
     "pghc.lab.answers": ["or_model", "take_home"],
     "pghc.lab.database": ["Database"],
     "pghc.lab.lab": ["Lab"],
-    "pghc.lab.losses": ["OpenTransaction", "replicas_away"],
+    "pghc.lab.losses": ["replicas_away"],
     "pghc.lab.plots": [
         "calls",
         "causes",
         "fork_tree",
         "happens_before",
         "inversions",
-        "judgements",
-        "rewrites",
         "spacetime",
         "times_given",
     ],
@@ -60,7 +61,6 @@ _NAMES = {
     "pghc.plumbing.sequencer": ["Sequencer"],
     "pghc.plumbing.store": ["Store"],
     "pghc.plumbing.zookeeper": ["SESSION_SECONDS"],
-    "pghc.verify.clocks": ["judged", "lamport", "links", "pasts", "vectors"],
     "pghc.verify.hashchain": ["verify_chain"],
     "pghc.verify.promises": ["ANSWERS", "decide"],
     "pghc.workload.latency": ["take_numbers"],
@@ -83,10 +83,17 @@ if TYPE_CHECKING:
     from pghc.compat.lessons.capstone import ordeal as ordeal
     from pghc.compat.lessons.capstone import own_writer as own_writer
     from pghc.compat.lessons.capstone import under_nemesis as under_nemesis
+    from pghc.compat.lessons.journals import judged as judged
+    from pghc.compat.lessons.journals import lamport as lamport
+    from pghc.compat.lessons.journals import links as links
+    from pghc.compat.lessons.journals import pasts as pasts
+    from pghc.compat.lessons.journals import vectors as vectors
     from pghc.compat.lessons.judging import SequencedWriter as SequencedWriter
     from pghc.compat.lessons.judging import judge as judge
     from pghc.compat.lessons.judging import judge_pages as judge_pages
     from pghc.compat.lessons.judging import time_steps as time_steps
+    from pghc.compat.lessons.plots import judgements as judgements
+    from pghc.compat.lessons.plots import rewrites as rewrites
     from pghc.compat.lessons.repair import skip_what_waits as skip_what_waits
     from pghc.compat.lessons.seats import STAMP as STAMP
     from pghc.compat.lessons.seats import Seats as Seats
@@ -100,6 +107,7 @@ if TYPE_CHECKING:
     from pghc.compat.lessons.sessions import wait_for_news as wait_for_news
     from pghc.compat.lessons.sleeper import Sleeper as Sleeper
     from pghc.compat.lessons.sleeper import hold_and_sleep as hold_and_sleep
+    from pghc.compat.lessons.transaction import OpenTransaction as OpenTransaction
     from pghc.compat.plumbing import sent as sent
     from pghc.errors import Conflict as Conflict
     from pghc.errors import Indefinite as Indefinite
@@ -109,15 +117,12 @@ if TYPE_CHECKING:
     from pghc.lab.answers import take_home as take_home
     from pghc.lab.database import Database as Database
     from pghc.lab.lab import Lab as Lab
-    from pghc.lab.losses import OpenTransaction as OpenTransaction
     from pghc.lab.losses import replicas_away as replicas_away
     from pghc.lab.plots import calls as calls
     from pghc.lab.plots import causes as causes
     from pghc.lab.plots import fork_tree as fork_tree
     from pghc.lab.plots import happens_before as happens_before
     from pghc.lab.plots import inversions as inversions
-    from pghc.lab.plots import judgements as judgements
-    from pghc.lab.plots import rewrites as rewrites
     from pghc.lab.plots import spacetime as spacetime
     from pghc.lab.plots import times_given as times_given
     from pghc.lab.predictions import predict as predict
@@ -130,11 +135,6 @@ if TYPE_CHECKING:
     from pghc.plumbing.sequencer import Sequencer as Sequencer
     from pghc.plumbing.store import Store as Store
     from pghc.plumbing.zookeeper import SESSION_SECONDS as SESSION_SECONDS
-    from pghc.verify.clocks import judged as judged
-    from pghc.verify.clocks import lamport as lamport
-    from pghc.verify.clocks import links as links
-    from pghc.verify.clocks import pasts as pasts
-    from pghc.verify.clocks import vectors as vectors
     from pghc.verify.hashchain import verify_chain as verify_chain
     from pghc.verify.promises import ANSWERS as ANSWERS
     from pghc.verify.promises import decide as decide

@@ -23,7 +23,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, NamedTuple
 
-from pghc.cluster import surroundings
+from pghc.cluster import shell, surroundings
 from pghc.errors import ClusterError
 
 __all__ = ["Container", "NotFetched", "folder", "install"]
@@ -175,22 +175,14 @@ def _failure(name: str, log: Path) -> ClusterError:
     return NotFetched(f"{name} could not be fetched from conda-forge: {why}", CHECK_NETWORK)
 
 
-def _main(arguments: Sequence[str]) -> int:
-    def say(text: str) -> None:
-        sys.stderr.write(f"{text}\n")
-
-    if len(arguments) < 2:
-        say("Usage: python -m pghc.cluster.conda NAME SPEC...")
+def _main() -> int:
+    if len(sys.argv) < 3:
+        shell.say("Usage: python -m pghc.cluster.conda NAME SPEC...")
         return 2
-    try:
-        sys.stdout.write(f"{install(arguments[0], arguments[1:], say)}\n")
-    except ClusterError as error:
-        say(f"{error.what}\n{error.remedy}")
-        return 2
-    except KeyboardInterrupt:
-        return 130
+    name, *specs = sys.argv[1:]
+    sys.stdout.write(f"{install(name, specs, shell.say)}\n")
     return 0
 
 
 if __name__ == "__main__":
-    sys.exit(_main(sys.argv[1:]))
+    sys.exit(shell.exit_code(_main))

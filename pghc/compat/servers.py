@@ -14,7 +14,7 @@ from pghc.cluster.local import tools as today
 from pghc.cluster.local.creation import Creation
 from pghc.cluster.local.deployment import LocalDeployment
 from pghc.cluster.local.directory import Cluster
-from pghc.cluster.local.processes import Process, Processes
+from pghc.cluster.local.processes import Children, Process
 from pghc.cluster.local.readiness import Readiness
 from pghc.topology import Node
 
@@ -27,6 +27,7 @@ __all__ = [
     "UNUSED",
     "Child",
     "Deployment",
+    "Processes",
     "Tools",
     "ahead",
     "class_archive",
@@ -53,6 +54,13 @@ class Child(Protocol):
     returncode: int | None
 
     def poll(self) -> int | None: ...
+
+
+class Processes(Children):
+    """`Children` with the method that loaded a module before processes were forked."""
+
+    def preload(self, module: str) -> None:
+        """Does nothing."""
 
 
 @dataclass(frozen=True, init=False)
@@ -88,7 +96,7 @@ def find_tools(progress: Progress, *, archive: bool = True) -> Tools:
 class Deployment(LocalDeployment):
     """`LocalDeployment` with the methods that `Creation` and `Readiness` have now."""
 
-    def __init__(self, cluster: Cluster, tools: today.Tools, processes: Processes, logs: Path) -> None:
+    def __init__(self, cluster: Cluster, tools: today.Tools, processes: Children, logs: Path) -> None:
         super().__init__(cluster, tools, processes, logs)
         self._creation = Creation(self, cluster, tools, processes, logs)
         self._readiness = Readiness(self)

@@ -237,6 +237,7 @@ MOVED: dict[str, dict[str, str]] = {
         "FORK_NAME": "pghc.compat.servers",
         "Guard": "pghc.cluster.guard",
         "PR_SET_NAME": "pghc.compat.servers",
+        "Processes": "pghc.compat.servers",
     },
     "pghc.cluster.local.rehearsal": {
         "ANSWER": "pghc.compat.servers",
@@ -264,6 +265,14 @@ MOVED: dict[str, dict[str, str]] = {
     "pghc.lab.exercises": {REST: "pghc.compat.lessons.exercises"},
     "pghc.lab.judging": {REST: "pghc.compat.lessons.judging"},
     "pghc.lab.leases": {REST: "pghc.compat.lessons.leases"},
+    "pghc.lab.losses": {
+        "ANSWERED": "pghc.compat.lessons.transaction:ANSWER_SECONDS",
+        "FOLLOWING": "pghc.lab.losses:CATCH_UP_SECONDS",
+        "OpenTransaction": "pghc.compat.lessons.transaction",
+    },
+    "pghc.lab.plots": {"judgements": "pghc.compat.lessons.plots", "rewrites": "pghc.compat.lessons.plots"},
+    "pghc.lab.plots.causality": {"judgements": "pghc.compat.lessons.plots"},
+    "pghc.lab.plots.chains": {"rewrites": "pghc.compat.lessons.plots"},
     "pghc.lab.plots.spacetime": {"comeback": "pghc.lab.plots.losses"},
     "pghc.lab.repair": {REST: "pghc.compat.lessons.repair"},
     "pghc.lab.seats": {REST: "pghc.compat.lessons.seats"},
@@ -289,5 +298,9 @@ MOVED: dict[str, dict[str, str]] = {
         "show_source": "pghc.lab.predictions",
         "skip_what_waits": "pghc.compat.lessons.repair",
     },
+    "pghc.verify.clocks": dict.fromkeys(
+        ["Journals", "Judged", "Step", "judged", "lamport", "links", "pasts", "vectors"], "pghc.compat.lessons.journals"
+    ),
+    "pghc.verify.promises": {"operations_of": "pghc.compat.lessons.operations"},
     #
 }

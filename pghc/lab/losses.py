@@ -1,26 +1,22 @@
-"""For lessons on lost servers: replicas that certainly lag, and a client whose commit is overtaken by a promotion."""
+"""For lessons on lost servers: replicas that certainly lag, and the log position of each server."""
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from typing import Any
 
 import pandas as pd
-import psycopg
 
 from pghc.cluster import Backend, CanKill
 from pghc.errors import BadInput, Behind, PghcError
-from pghc.plumbing.connections import libpq_options
 from pghc.plumbing.reader import Reader
 from pghc.plumbing.sequencer import Sequencer
 from pghc.topology import View
 
-#: Seconds to wait until replicas have caught up, and until a resumed server answers.
-FOLLOWING, ANSWERED = 30.0, 20.0
+#: How long replicas may take to catch up.
+CATCH_UP_SECONDS = 30.0
 
 
 @contextmanager
@@ -46,42 +42,14 @@ def wait_for_replicas(view: View, replicas: list[str]) -> None:
     """Wait until these replicas have replayed everything that the primary has written so far. Raises `Behind`."""
     with Reader(view, view.primary(), admin=True) as primary:
         end = primary.rows("select pg_current_wal_flush_lsn()::text")[0][0]  # the end of the last complete record
-    deadline = time.monotonic() + FOLLOWING
+    deadline = time.monotonic() + CATCH_UP_SECONDS
     for name in replicas:
         with Reader(view, name, admin=True) as replica:
             while not replica.rows("select pg_last_wal_replay_lsn() >= %s::pg_lsn", end)[0][0]:
                 if time.monotonic() > deadline:
-                    what = f"{name}: has not caught up with its primary after {FOLLOWING:g} s"
+                    what = f"{name}: has not caught up with its primary after {CATCH_UP_SECONDS:g} s"
                     raise Behind(what, "See `pghc status`", node=name)
                 time.sleep(0.02)
-
-
-class OpenTransaction:
-    """A plain SQL client that has executed ``statement`` on one server and not committed it yet."""
-
-    def __init__(self, view: View, node: str, statement: str) -> None:
-        self._connection: psycopg.Connection[Any] = psycopg.connect(**libpq_options(view.conninfo(node)))
-        self._thread = threading.Thread(target=self._end, name=f"commit at {node}", daemon=True)
-        self._outcome = "no answer"
-        self._connection.execute(statement.encode())
-
-    def commit(self) -> None:
-        """Send the commit without waiting for the answer, because the server may be paused."""
-        self._thread.start()
-
-    def _end(self) -> None:
-        try:
-            self._connection.commit()
-            self._outcome = "committed"
-        except psycopg.Error as error:
-            self._outcome = " ".join(str(error).split())
-        finally:
-            self._connection.close()
-
-    def outcome(self) -> str:
-        """The server's answer to the commit."""
-        self._thread.join(ANSWERED)
-        return self._outcome
 
 
 def positions(backend: Backend) -> pd.DataFrame:

@@ -10,11 +10,11 @@ from contextlib import suppress
 import pytest
 
 from pghc.cluster.local.embedded import Embedded
+from pghc.compat.lessons.journals import lamport, pasts
 from pghc.compat.lessons.seats import Seats, Tally
 from pghc.errors import BadInput, Conflict
 from pghc.faults.injection import Faults
 from pghc.topology import View
-from pghc.verify.clocks import lamport, pasts
 
 
 @pytest.fixture

@@ -10,9 +10,10 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from pghc.compat.lessons import exercises
+from pghc.compat.lessons.journals import Journals, Judged, Step, judged, lamport, links, pasts, vectors
 from pghc.errors import BadInput
 from pghc.lab.checking import Result
-from pghc.verify.clocks import Journals, Judged, Step, judged, lamport, links, pasts, precedes, vectors
+from pghc.verify.clocks import precedes
 
 REGIONS = ("us", "eu", "ap")
 ACTIONS = st.lists(st.sampled_from(REGIONS) | st.sampled_from(list(permutations(REGIONS, 2))), min_size=5, max_size=25)

@@ -14,9 +14,10 @@ from matplotlib.text import Annotation, Text
 
 from pghc.chain import Row, extend, link
 from pghc.cluster.topologies import load
+from pghc.compat.lessons.journals import Judged
+from pghc.compat.lessons.plots import judgements, rewrites
 from pghc.lab import colours, plots
 from pghc.lab.plots import Message, Rung
-from pghc.verify.clocks import Judged
 from pghc.verify.promises import Operation, decide
 
 REGIONS = load().names
@@ -143,7 +144,7 @@ def test_a_rewritten_chain_is_revealed_by_its_links_or_by_the_copy_of_the_others
     changed = [chain[0], Row(2, "somebody", chain[1].hash), *chain[2:]]
     mended = list(extend(chain[0], ["somebody"]))
     anew = [chain[0], *mended, *extend(mended[0], [AP, US])]
-    plot = plots.rewrites({"changed": changed, "mended": [chain[0], *mended, *chain[2:]], "all": anew}, chain)
+    plot = rewrites({"changed": changed, "mended": [chain[0], *mended, *chain[2:]], "all": anew}, chain)
     for said in ("changed: the link to 2 does not", "mended: the link to 3 does not", "all: every link holds"):
         assert said in plot.alt
 
@@ -162,7 +163,7 @@ def test_happens_before_has_the_order_of_each_lane_and_the_messages() -> None:
 
 def test_a_bar_of_a_clock_has_a_length_for_each_kind_of_pair_and_only_wrong_ones_are_red() -> None:
     clocks = {"wall clocks": Judged(9, 2, 0, 4), "Lamport's": Judged(11, 0, 2, 2), "vectors": Judged(11, 0, 4, 0)}
-    plot = plots.judgements(clocks)
+    plot = judgements(clocks)
     assert "vectors alone tell which; wall clocks have 2 in the wrong order" in plot.heading
     bars = [bar for bar in plot.axes[0].patches if isinstance(bar, Rectangle)]
     for row, judged in enumerate(clocks.values()):
@@ -253,7 +254,7 @@ def test_the_ladder_compares_valid_writers_and_no_label_leaves_the_picture() -> 
 
 def test_without_data_a_figure_says_so() -> None:
     for plot in (
-        *(plots.spacetime(REGIONS, []), plots.fork_tree([]), plots.judgements({}), plots.distances(load(), {})),
+        *(plots.spacetime(REGIONS, []), plots.fork_tree([]), judgements({}), plots.distances(load(), {})),
         *(plots.progress([], {}), plots.numbers(REGIONS, []), plots.times_given({}), plots.answers(REGIONS, [])),
         *(plots.latencies({}, 80, "round trip"), plots.ladder([])),
     ):

@@ -17,7 +17,7 @@ import pytest
 from waiting import until
 
 from pghc.chain import Row
-from pghc.cluster.local.processes import Command, Processes, kill
+from pghc.cluster.local.processes import Children, Command, kill
 from pghc.cluster.topologies import load
 from pghc.errors import ClusterError
 from pghc.topology import Credentials, View
@@ -45,7 +45,7 @@ def state(process: psutil.Process) -> str:
 def test_who_is_killed_is_gone_with_all_its_children(tmp_path: Path) -> None:
     async def scenario() -> list[str]:
         command = Command([sys.executable, "-c", FAMILY], tmp_path, {})
-        process = Processes().start(command, tmp_path / "log")
+        process = Children().start(command, tmp_path / "log")
         deadline = time.monotonic() + 50
         while "ready" not in process.written():
             assert time.monotonic() < deadline

@@ -17,6 +17,7 @@ from judging import build_for_lists
 
 from pghc.chain import Row, extend
 from pghc.compat.lessons import exercises
+from pghc.compat.lessons.operations import operations_of
 from pghc.compat.lessons.sessions import Session, wait_for_news
 from pghc.errors import BadInput
 from pghc.lab.checking import Result
@@ -28,7 +29,6 @@ from pghc.verify.promises import (
     Operation,
     broken_guarantees,
     decide,
-    operations_of,
 )
 
 REFERENCE = {

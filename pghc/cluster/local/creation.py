@@ -14,7 +14,7 @@ from pghc.cluster import bootstrap, losses, settings
 from pghc.cluster.local.deployment import PATIENCE_SECONDS, LocalDeployment
 from pghc.cluster.local.directory import Cluster
 from pghc.cluster.local.nameless import named
-from pghc.cluster.local.processes import Processes, together
+from pghc.cluster.local.processes import Children, together
 from pghc.cluster.local.readiness import Readiness
 from pghc.cluster.local.tools import Tools
 from pghc.errors import ClusterError
@@ -29,7 +29,7 @@ class Creation:
     """The steps in their order: `make_postgres`; when the primaries run, `make_slots`; then `make_mesh`."""
 
     def __init__(
-        self, deployment: LocalDeployment, cluster: Cluster, tools: Tools, processes: Processes, logs: Path
+        self, deployment: LocalDeployment, cluster: Cluster, tools: Tools, processes: Children, logs: Path
     ) -> None:
         self._deployment = deployment
         self._cluster = cluster

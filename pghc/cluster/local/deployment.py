@@ -22,7 +22,7 @@ from pghc.cluster import bootstrap, losses, settings
 from pghc.cluster.local import places
 from pghc.cluster.local.directory import Cluster
 from pghc.cluster.local.ports import Ports, choose_ports, reserve
-from pghc.cluster.local.processes import Command, Process, Processes, forget_shared_memory, runs_in
+from pghc.cluster.local.processes import Children, Command, Process, forget_shared_memory, runs_in
 from pghc.cluster.local.tools import Tools
 from pghc.cluster.settings import SERVICES, ZooKeeperAddresses, first_service
 from pghc.cluster.surroundings import environment, python_environment, remedy
@@ -48,7 +48,7 @@ def nodes_to_run(topology: Topology) -> list[Node]:
 class LocalDeployment:
     """The servers to run, with their ports, files and commands."""
 
-    def __init__(self, cluster: Cluster, tools: Tools, processes: Processes, logs: Path) -> None:
+    def __init__(self, cluster: Cluster, tools: Tools, processes: Children, logs: Path) -> None:
         self.topology = cluster.topology
         self.data = cluster.data
         self._cluster = cluster

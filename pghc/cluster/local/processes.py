@@ -76,7 +76,7 @@ class Process:
         return ""
 
 
-class Processes:
+class Children:
     """All children of this process. Use it in the main thread, because the kernel ties children to their thread."""
 
     def __init__(self) -> None:
@@ -86,9 +86,6 @@ class Processes:
     @property
     def living(self) -> list[Process]:
         return list(self._living)
-
-    def preload(self, module: str) -> None:
-        """Does nothing; released programs may call it."""
 
     def start(self, command: Command, log: Path) -> Process:
         """Raises `OSError`."""

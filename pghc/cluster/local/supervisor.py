@@ -36,7 +36,7 @@ from pghc.cluster.local.creation import Creation
 from pghc.cluster.local.deployment import LocalDeployment
 from pghc.cluster.local.directory import BEAT_SECONDS, Cluster, ClusterDirectory, lock_within
 from pghc.cluster.local.ports import PortTakenError, is_free
-from pghc.cluster.local.processes import Process, Processes, together
+from pghc.cluster.local.processes import Children, Process, together
 from pghc.cluster.local.readiness import Readiness
 from pghc.cluster.local.tools import Tools
 from pghc.cluster.surroundings import remedy
@@ -60,7 +60,7 @@ class Supervisor:
         self._cluster = cluster
         self._tools = tools
         self._guard = guard
-        self._processes = Processes()
+        self._processes = Children()
         self._servers: dict[str, Process] = {}
         self._deployment = LocalDeployment(cluster, tools, self._processes, files.logs)
         self._creation = Creation(self._deployment, cluster, tools, self._processes, files.logs)

@@ -18,10 +18,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pghc.cluster import Progress, conda, surroundings
+from pghc.cluster import Progress, conda, shell, surroundings
 from pghc.cluster.local import installed, nameless, packaged
 from pghc.cluster.local.jars import find_jars
-from pghc.errors import ClusterError
 
 __all__ = ["NOBODY", "POSTGRES_VERSION", "Tools", "find_psql", "find_tools"]
 
@@ -141,22 +140,14 @@ def _has_failed_lately() -> bool:
 
 
 def _main() -> int:
-    def say(text: str) -> None:
-        sys.stderr.write(f"{text}\n")
-
     surroundings.prepare()
     try:
-        find_tools(say)
+        find_tools(shell.say)
     except conda.NotFetched as error:
-        say(error.what)
+        shell.say(error.what)
         return EXIT_NOT_FETCHED
-    except ClusterError as error:
-        say(f"{error.what}\n{error.remedy}")
-        return 2
-    except KeyboardInterrupt:
-        return 130
     return 0
 
 
 if __name__ == "__main__":
-    sys.exit(_main())
+    sys.exit(shell.exit_code(_main))

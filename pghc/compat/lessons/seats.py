@@ -13,9 +13,9 @@ import pandas as pd
 from IPython.display import Code
 
 from pghc.compat.lessons.carried import Carried
+from pghc.compat.lessons.journals import Step
 from pghc.errors import BadInput, Behind, Conflict
 from pghc.topology import View
-from pghc.verify.clocks import Step
 
 _SEATS = """
     create table public.seat (

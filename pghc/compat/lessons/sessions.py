@@ -20,6 +20,7 @@ from typing import Self
 
 import pandas as pd
 
+from pghc.compat.lessons.operations import operations_of
 from pghc.errors import BadInput, Behind, PghcError, Unavailable
 from pghc.lab.losses import wait_for_replicas
 from pghc.plumbing.fold import Cursor
@@ -30,7 +31,7 @@ from pghc.topology import View
 from pghc.verify import history
 from pghc.verify.checker import check
 from pghc.verify.history import Read, Recorder
-from pghc.verify.promises import ANSWERS, Kept, Operation, decide, operations_of
+from pghc.verify.promises import ANSWERS, Kept, Operation, decide
 from pghc.verify.verdict import Verdict
 from pghc.workload.ends import complete_log, record_inheritance
 from pghc.workload.lease import Lease

@@ -6,8 +6,8 @@ that it shows in black and white.
 """
 
 from pghc.lab.plots.base import HALO, Plot
-from pghc.lab.plots.causality import calls, causes, happens_before, judgements
-from pghc.lab.plots.chains import ancestry, fork_tree, rewrites
+from pghc.lab.plots.causality import calls, causes, happens_before
+from pghc.lab.plots.chains import ancestry, fork_tree
 from pghc.lab.plots.losses import comeback
 from pghc.lab.plots.maps import FIBRE_KM_PER_MS, distances, floor_ms, kilometres, world
 from pghc.lab.plots.progress import Answer, Taken, answers, lag, numbers, progress, times_given
@@ -34,7 +34,6 @@ __all__ = [
     "fork_tree",
     "happens_before",
     "inversions",
-    "judgements",
     "kilometres",
     "ladder",
     "ladders",
@@ -42,7 +41,6 @@ __all__ = [
     "latencies",
     "numbers",
     "progress",
-    "rewrites",
     "shown",
     "spacetime",
     "times_given",

@@ -1,4 +1,4 @@
-"""Causality: the happens-before graph, clocks compared with it, and short histories judged by their promises."""
+"""Causality: the happens-before graph, and short histories judged by their promises."""
 
 from __future__ import annotations
 
@@ -9,12 +9,9 @@ from textwrap import fill
 import networkx as nx
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
-from matplotlib.patches import Patch
-from matplotlib.ticker import MaxNLocator
 
-from pghc.lab.colours import COLOURS, GREY, INK, MARKERS, RED
+from pghc.lab.colours import COLOURS, INK, MARKERS, RED
 from pghc.lab.plots.base import HALO, Plot, bare
-from pghc.verify.clocks import Judged
 from pghc.verify.promises import MODELS, Kept
 
 
@@ -85,51 +82,6 @@ def happens_before(
         heading = f"{len(pairs) - len(loose)} of {len(pairs)} pairs of events are ordered, {len(loose)} are concurrent"
     arrows = ", ".join(f"{a} before {b}" for a, b in graph.edges)
     return plot.state(heading, f"Happens-before graph: {arrows}")
-
-
-def judgements(clocks: Mapping[str, Judged], heading: str = "") -> Plot:
-    """For each clock a bar of all pairs of writes, divided by whether the stamps tell what happened.
-
-    ``clocks``: by name, in the plural. All have judged the same pairs.
-    """
-    kinds = {
-        "right": ("one happened before the other, and has the smaller stamp", COLOURS[0], COLOURS[0], None),
-        "wrong": ("one happened before the other, but its stamp is not smaller", "white", RED, "///"),
-        "told": ("concurrent, and neither stamp is smaller", COLOURS[3], COLOURS[3], None),
-        "invented": ("concurrent, but the stamps give an order", "white", GREY, "..."),
-    }
-    plot = Plot(9, 2.0 + 0.5 * max(len(clocks), 2))
-    axes = plot.subplots()
-    for row, judged in enumerate(clocks.values()):
-        start = 0
-        for kind, (_, face, edge, hatch) in kinds.items():
-            if count := getattr(judged, kind):
-                axes.barh(-row, count, left=start, height=0.6, color=face, edgecolor=edge, hatch=hatch)
-                plain = hatch is None
-                axes.annotate(str(count), (start + count / 2, -row), ha="center", va="center", fontsize=9,
-                              color="white" if plain else INK, path_effects=[] if plain else HALO)  # fmt: skip
-            start += count
-    keys = [Patch(facecolor=face, edgecolor=edge, hatch=how, label=name) for name, face, edge, how in kinds.values()]
-    plot.legend(handles=keys, loc="outside lower center", fontsize=8, frameon=False, ncols=2)
-    axes.set_yticks([-row for row in range(len(clocks))], list(clocks))
-    axes.set_ylim(0.5 - max(len(clocks), 1), 0.5)
-    axes.xaxis.set_major_locator(MaxNLocator(integer=True))
-    axes.set_xlabel("pairs of writes")
-    bare(axes)
-    words = "; ".join(f"{name}: " + ", ".join(f"{getattr(each, kind)} {kind}" for kind in kinds)
-                      for name, each in clocks.items())  # fmt: skip
-    return plot.state(heading or _clocks_heading(clocks), f"Bars of pairs of writes: {words}")
-
-
-def _clocks_heading(clocks: Mapping[str, Judged]) -> str:
-    if not clocks:
-        return "There is no clock to judge"
-    first = next(iter(clocks.values()))
-    exact = [name for name, each in clocks.items() if each.exact]
-    wrong = [f"{name} have {each.wrong} in the wrong order" for name, each in clocks.items() if each.wrong]
-    which = f"{' and '.join(exact)} alone tell" if exact else "no clocks tell"
-    heading = f"{first.told + first.invented} of {sum(first)} pairs are concurrent, and {which} which"
-    return "; ".join([heading, *wrong])
 
 
 def calls(judged: Mapping[str, Kept], heading: str = "") -> Plot:

@@ -1,12 +1,11 @@
-"""Chains as figures: a tree of entries where writers forked, and the traces of tampering."""
+"""A chain as a figure: one line of entries, or a tree where writers forked."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Iterable, Sequence
 
 import networkx as nx
-from matplotlib.ticker import FuncFormatter, MaxNLocator
+from matplotlib.ticker import MaxNLocator
 
 from pghc.chain import ROOT, Row, link
 from pghc.lab.colours import COLOURS, INK, MARKERS, RED
@@ -114,45 +113,3 @@ def _lane(graph: nx.DiGraph[Row], row: Row, writers: Sequence[str]) -> float:
         if before is None:
             return 0.0
         row = before
-
-
-def rewrites(stages: Mapping[str, Sequence[Row]], others: Sequence[Row], heading: str = "") -> Plot:
-    """Part of a chain that was tampered with, one line per stage.
-
-    Entries that differ from what the ``others`` have are hollow. Links that do not hold are red.
-    """
-    plot = Plot(9, 1.2 + 0.8 * max(len(stages), 1))
-    axes = plot.subplots()
-    theirs = {row.zk_id: row for row in others}
-    caught, differing, words = [], [], []
-    for line, (name, rows) in enumerate(stages.items()):
-        y = -float(line)
-        changed = [row.zk_id for row in rows if theirs.get(row.zk_id) != row]
-        broken = [row.zk_id for before, row in pairwise(rows) if link(row.zk_id, row.node_id, before.hash) != row.hash]
-        for before, row in pairwise(rows):
-            bad = row.zk_id in broken
-            axes.annotate("", (row.zk_id, y), (before.zk_id, y),
-                          arrowprops={"arrowstyle": "-|>", "shrinkA": 8, "shrinkB": 9, "color": RED if bad else INK,
-                                      "linewidth": 2.4 if bad else 1.2, "linestyle": "--" if bad else "-"})  # fmt: skip
-            if bad:
-                axes.plot((row.zk_id + before.zk_id) / 2, y, "x", color=RED, markersize=10, markeredgewidth=2.4)
-        for row in rows:
-            other = row.zk_id in changed
-            axes.plot(row.zk_id, y, "o", markersize=13, color="white" if other else COLOURS[0],
-                      markeredgecolor=INK if other else "white", markeredgewidth=1.8)  # fmt: skip
-            axes.annotate(row.hash[:4], (row.zk_id, y), xytext=(0, -11), textcoords="offset points", fontsize=7,
-                          ha="center", va="top", family="monospace", color=INK)  # fmt: skip
-        caught += [name] * bool(broken)
-        differing += [name] * bool(changed)
-        held = f"the link to {', '.join(map(str, broken))} does not hold" if broken else "every link holds"
-        words.append(f"{name}: {held}, {len(changed)} of {len(rows)} entries differ from the others' copy")
-    axes.set_yticks([-line for line in range(len(stages))], list(stages))
-    axes.set_ylim(-len(stages) + 0.4, 0.5)
-    axes.margins(x=0.06)
-    axes.xaxis.set_major_locator(MaxNLocator(integer=True))
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda x, _: f"{x:.0f}"))
-    axes.set_xlabel("zk_id (hollow: differs from the other regions' copy; a cross: a link that does not hold)")
-    bare(axes)
-    if not heading:
-        heading = f"Broken links reveal {len(caught)} of {len(stages)} stages, the others' copy {len(differing)}"
-    return plot.state(heading, f"Entries of one region around a change. {'; '.join(words)}")
