@@ -270,7 +270,8 @@ def _program_order(operations: Sequence[Operation]) -> Callable[[int, int], bool
 
 def _effects(operations: Sequence[Operation]) -> list[set[int]]:
     """For each operation, the indexes of its effects."""
-    same, every = _program_order(operations), range(len(operations))
+    same = _program_order(operations)
+    every = range(len(operations))
     effects = [{m for m in every if same(n, m) or operations[m].shows(operations[n])} for n in every]
     for middle in every:  # Warshall's closure
         for following in effects:
@@ -296,8 +297,13 @@ def _least(model: Model, operations: Sequence[Operation], judge: Judge) -> Contr
     known = [True] * len(left)
 
     def why() -> str | None:
-        return judge([each if keep else _forgotten(each)
-                      for each, keep in zip(left, known, strict=True) if keep or each.op == "append"])  # fmt: skip
+        return judge(
+            [
+                each if keep else _forgotten(each)
+                for each, keep in zip(left, known, strict=True)
+                if keep or each.op == "append"
+            ]
+        )
 
     for n in reversed(range(len(left))):
         known[n] = False

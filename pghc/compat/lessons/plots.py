@@ -35,8 +35,15 @@ def judgements(clocks: Mapping[str, Judged], heading: str = "") -> Plot:
             if count := getattr(judged, kind):
                 axes.barh(-row, count, left=start, height=0.6, color=face, edgecolor=edge, hatch=hatch)
                 plain = hatch is None
-                axes.annotate(str(count), (start + count / 2, -row), ha="center", va="center", fontsize=9,
-                              color="white" if plain else INK, path_effects=[] if plain else HALO)  # fmt: skip
+                axes.annotate(
+                    str(count),
+                    (start + count / 2, -row),
+                    ha="center",
+                    va="center",
+                    fontsize=9,
+                    color="white" if plain else INK,
+                    path_effects=[] if plain else HALO,
+                )
             start += count
     keys = [Patch(facecolor=face, edgecolor=edge, hatch=how, label=name) for name, face, edge, how in kinds.values()]
     plot.legend(handles=keys, loc="outside lower center", fontsize=8, frameon=False, ncols=2)
@@ -45,8 +52,9 @@ def judgements(clocks: Mapping[str, Judged], heading: str = "") -> Plot:
     axes.xaxis.set_major_locator(MaxNLocator(integer=True))
     axes.set_xlabel("pairs of writes")
     bare(axes)
-    words = "; ".join(f"{name}: " + ", ".join(f"{getattr(each, kind)} {kind}" for kind in kinds)
-                      for name, each in clocks.items())  # fmt: skip
+    words = "; ".join(
+        f"{name}: " + ", ".join(f"{getattr(each, kind)} {kind}" for kind in kinds) for name, each in clocks.items()
+    )
     return plot.state(heading or _clocks_heading(clocks), f"Bars of pairs of writes: {words}")
 
 
@@ -76,17 +84,43 @@ def rewrites(stages: Mapping[str, Sequence[Row]], others: Sequence[Row], heading
         broken = [row.zk_id for before, row in pairwise(rows) if link(row.zk_id, row.node_id, before.hash) != row.hash]
         for before, row in pairwise(rows):
             bad = row.zk_id in broken
-            axes.annotate("", (row.zk_id, y), (before.zk_id, y),
-                          arrowprops={"arrowstyle": "-|>", "shrinkA": 8, "shrinkB": 9, "color": RED if bad else INK,
-                                      "linewidth": 2.4 if bad else 1.2, "linestyle": "--" if bad else "-"})  # fmt: skip
+            axes.annotate(
+                "",
+                (row.zk_id, y),
+                (before.zk_id, y),
+                arrowprops={
+                    "arrowstyle": "-|>",
+                    "shrinkA": 8,
+                    "shrinkB": 9,
+                    "color": RED if bad else INK,
+                    "linewidth": 2.4 if bad else 1.2,
+                    "linestyle": "--" if bad else "-",
+                },
+            )
             if bad:
                 axes.plot((row.zk_id + before.zk_id) / 2, y, "x", color=RED, markersize=10, markeredgewidth=2.4)
         for row in rows:
             other = row.zk_id in changed
-            axes.plot(row.zk_id, y, "o", markersize=13, color="white" if other else COLOURS[0],
-                      markeredgecolor=INK if other else "white", markeredgewidth=1.8)  # fmt: skip
-            axes.annotate(row.hash[:4], (row.zk_id, y), xytext=(0, -11), textcoords="offset points", fontsize=7,
-                          ha="center", va="top", family="monospace", color=INK)  # fmt: skip
+            axes.plot(
+                row.zk_id,
+                y,
+                "o",
+                markersize=13,
+                color="white" if other else COLOURS[0],
+                markeredgecolor=INK if other else "white",
+                markeredgewidth=1.8,
+            )
+            axes.annotate(
+                row.hash[:4],
+                (row.zk_id, y),
+                xytext=(0, -11),
+                textcoords="offset points",
+                fontsize=7,
+                ha="center",
+                va="top",
+                family="monospace",
+                color=INK,
+            )
         caught += [name] * bool(broken)
         differing += [name] * bool(changed)
         held = f"the link to {', '.join(map(str, broken))} does not hold" if broken else "every link holds"

@@ -29,15 +29,19 @@ def causes(events: Sequence[tuple[str, str]], edges: Iterable[tuple[str, str]]) 
 
 
 def happens_before(
-    lanes: Sequence[str], events: Sequence[tuple[str, str]], edges: Iterable[tuple[str, str]],
-    wrong: Iterable[tuple[str, str]] = (), heading: str = "",
-) -> Plot:  # fmt: skip
+    lanes: Sequence[str],
+    events: Sequence[tuple[str, str]],
+    edges: Iterable[tuple[str, str]],
+    wrong: Iterable[tuple[str, str]] = (),
+    heading: str = "",
+) -> Plot:
     """The happens-before graph: ``events`` are (name, lane) in the order in which they happened in their lane.
 
     ``edges``: the messages, from one event to another. Two events without a path between them are concurrent.
     ``wrong``: pairs that happened in this order and should have had the other one; their arrow is red, with a cross.
     """
-    graph, wrong = causes(events, edges), list(wrong)
+    graph = causes(events, edges)
+    wrong = list(wrong)
     columns = [*nx.topological_generations(graph)]
     place = {name: column for column, layer in enumerate(columns) for name in layer}
     # Events without a successor are drawn last, so that messages do not cross them
@@ -53,12 +57,26 @@ def happens_before(
         axes.axhline(-row, color="#DDDDDD", linewidth=8, zorder=0)
     for a, b in (edge for edge in graph.edges if edge not in wrong):
         far = abs(at[a][1] - at[b][1]) > 1  # bent, to pass by the events of the lanes between
-        axes.annotate("", at[b], at[a], arrowprops={"arrowstyle": "-|>", "color": INK, "shrinkA": 8, "shrinkB": 9,
-                      "linewidth": 1.6 if (a, b) in messages else 1.0,
-                      "connectionstyle": f"arc3,rad={-0.1 if far else 0}"})  # fmt: skip
+        axes.annotate(
+            "",
+            at[b],
+            at[a],
+            arrowprops={
+                "arrowstyle": "-|>",
+                "color": INK,
+                "shrinkA": 8,
+                "shrinkB": 9,
+                "linewidth": 1.6 if (a, b) in messages else 1.0,
+                "connectionstyle": f"arc3,rad={-0.1 if far else 0}",
+            },
+        )
     for a, b in wrong:
-        axes.annotate("", at[b], at[a], arrowprops={"arrowstyle": "-|>", "color": RED, "shrinkA": 8, "shrinkB": 9,
-                      "linewidth": 2.4})  # fmt: skip
+        axes.annotate(
+            "",
+            at[b],
+            at[a],
+            arrowprops={"arrowstyle": "-|>", "color": RED, "shrinkA": 8, "shrinkB": 9, "linewidth": 2.4},
+        )
         x, y = (sum(ends) / 2 for ends in zip(at[a], at[b], strict=True))
         axes.plot(x, y, "x", color=RED, markersize=12, markeredgewidth=3)
     bad = {name for pair in wrong for name in pair}
@@ -67,16 +85,30 @@ def happens_before(
         axes.plot(x, y, MARKERS[number % 5], color=RED if name in bad else COLOURS[number % 5], markersize=11, zorder=3)
         others = [lane[b if a == name else a] for a, b in messages if name in (a, b)]
         above = all(lanes.index(other) > number for other in others)  # no arrow is there
-        axes.annotate(name, (x, y), xytext=(0, 9 if above else -17), textcoords="offset points", fontsize=8,
-                      ha="center", color=RED if name in bad else INK, path_effects=HALO, zorder=4)  # fmt: skip
+        axes.annotate(
+            name,
+            (x, y),
+            xytext=(0, 9 if above else -17),
+            textcoords="offset points",
+            fontsize=8,
+            ha="center",
+            color=RED if name in bad else INK,
+            path_effects=HALO,
+            zorder=4,
+        )
     axes.set_yticks([-row for row in range(len(lanes))], list(lanes))
     axes.set_xticks([])
     axes.set_xlabel("later events are further right, not to scale", fontsize=9)
     axes.margins(x=0.1)
     axes.set_ylim(-len(lanes) + 0.25, 0.6)
     if wrong:
-        plot.legend([Line2D([], [], color=RED, linewidth=2.4, marker="x", markersize=9)], ["shown in the wrong order"],
-                    loc="outside lower center", fontsize=8, frameon=False)  # fmt: skip
+        plot.legend(
+            [Line2D([], [], color=RED, linewidth=2.4, marker="x", markersize=9)],
+            ["shown in the wrong order"],
+            loc="outside lower center",
+            fontsize=8,
+            frameon=False,
+        )
     bare(axes)
     if not heading:
         heading = f"{len(pairs) - len(loose)} of {len(pairs)} pairs of events are ordered, {len(loose)} are concurrent"
@@ -98,8 +130,13 @@ def calls(judged: Mapping[str, Kept], heading: str = "") -> Plot:
         missed = f", not {why.promise}" if why and kept.strongest in MODELS else ""
         axes.set_title(fill(f"{name}: {kept.summary}{missed}", 110), x=0, ha="left", fontsize=10, color=INK)
     if any(kept.why_no_more for kept in judged.values()):
-        plot.legend([Line2D([], [], color=RED, linewidth=5)], ["these calls contradict the next stronger promise"],
-                    loc="outside lower center", fontsize=8, frameon=False)  # fmt: skip
+        plot.legend(
+            [Line2D([], [], color=RED, linewidth=5)],
+            ["these calls contradict the next stronger promise"],
+            loc="outside lower center",
+            fontsize=8,
+            frameon=False,
+        )
     if not heading:
         best = [name for name, kept in judged.items() if kept.strongest == "linearizable"]
         heading = f"{len(best)} of {len(judged)} histories are linearizable"
@@ -117,14 +154,31 @@ def _calls(axes: Axes, kept: Kept, lanes: Sequence[str]) -> None:
     place = {time: column for column, time in enumerate(sorted({time for pair in moments for time in pair}))}
     red = kept.why_no_more.operations if kept.why_no_more else ()
     for each, (invoked, answered) in zip(kept.operations, moments, strict=True):
-        lane, bad = lanes.index(each.process), each in red
+        lane = lanes.index(each.process)
+        bad = each in red
         ink = RED if bad else COLOURS[lane % 5]
-        axes.plot([place[invoked], place[answered]], [-lane, -lane], color=ink, linewidth=5 if bad else 3,
-                  linestyle="-" if each.answered is not None else ":", solid_capstyle="butt",
-                  marker="|", markersize=9, markeredgewidth=2 if bad else 1)  # fmt: skip
+        axes.plot(
+            [place[invoked], place[answered]],
+            [-lane, -lane],
+            color=ink,
+            linewidth=5 if bad else 3,
+            linestyle="-" if each.answered is not None else ":",
+            solid_capstyle="butt",
+            marker="|",
+            markersize=9,
+            markeredgewidth=2 if bad else 1,
+        )
         said = f"{'appends' if each.op == 'append' else 'reads'} {each.told}"
-        axes.annotate(said, (place[invoked], -lane), xytext=(0, 5), textcoords="offset points", fontsize=7.5,
-                      color=RED if bad else INK, fontweight="bold" if bad else "normal", path_effects=HALO)  # fmt: skip
+        axes.annotate(
+            said,
+            (place[invoked], -lane),
+            xytext=(0, 5),
+            textcoords="offset points",
+            fontsize=7.5,
+            color=RED if bad else INK,
+            fontweight="bold" if bad else "normal",
+            path_effects=HALO,
+        )
     axes.set_yticks([-row for row in range(len(lanes))], list(lanes))
     axes.set_ylim(-len(lanes) + 0.5, 0.9)
     axes.set_xlim(-0.3, len(place) + 0.7)

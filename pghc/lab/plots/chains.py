@@ -52,8 +52,9 @@ def fork_tree(
     if firsts and first == 1:
         height = sum(lanes[row] for row in firsts) / len(firsts)
         axes.plot(0, height, "s", color="white", markeredgecolor=INK, markersize=10, zorder=3)
-        axes.annotate("empty", (0, height), xytext=(0, -11), textcoords="offset points", fontsize=7, ha="center",
-                      va="top")  # fmt: skip
+        axes.annotate(
+            "empty", (0, height), xytext=(0, -11), textcoords="offset points", fontsize=7, ha="center", va="top"
+        )
         for row in firsts:
             axes.annotate("", (row.zk_id, lanes[row]), (0, height), arrowprops=_arrow(wrong=row.zk_id != 1))
     for before, row, data in graph.edges(data=True):
@@ -63,10 +64,27 @@ def fork_tree(
     for row in shown:
         number = writers.index(row.node_id)
         bad = len(places[row.zk_id]) > 1 or row in strays
-        axes.plot(row.zk_id, lanes[row], MARKERS[number % 5], color=COLOURS[number % 5], markersize=13,
-                  markeredgecolor=RED if bad else "white", markeredgewidth=2.5 if bad else 1, zorder=3)  # fmt: skip
-        axes.annotate(row.hash[:4], (row.zk_id, lanes[row]), xytext=(0, -11), textcoords="offset points", fontsize=7,
-                      ha="center", va="top", family="monospace", color=RED if bad else INK)  # fmt: skip
+        axes.plot(
+            row.zk_id,
+            lanes[row],
+            MARKERS[number % 5],
+            color=COLOURS[number % 5],
+            markersize=13,
+            markeredgecolor=RED if bad else "white",
+            markeredgewidth=2.5 if bad else 1,
+            zorder=3,
+        )
+        axes.annotate(
+            row.hash[:4],
+            (row.zk_id, lanes[row]),
+            xytext=(0, -11),
+            textcoords="offset points",
+            fontsize=7,
+            ha="center",
+            va="top",
+            family="monospace",
+            color=RED if bad else INK,
+        )
     for number, writer in enumerate(writers):
         axes.plot([], [], MARKERS[number % 5], color=COLOURS[number % 5], label=writer, linestyle="none")
     if writers:
