@@ -12,7 +12,7 @@ from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Self, cast
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from kazoo.exceptions import ConnectionLoss, SessionExpiredError
@@ -438,23 +438,28 @@ def test_mixed_writers_are_shared_out_as_their_names_say(writer: str, shares: li
     assert runs.assign(writer, ["us", "eu", "ap"]) == shares
 
 
+def users_of(client: Mock, names: list[str]) -> Users:
+    """`Users` on this client, whose watch reports these names once."""
+    client.retry = KazooRetry(max_tries=0, delay=0.01)
+    client.handler.spawn = lambda work: work()
+    client.ChildrenWatch = lambda _path, look: look(names)
+    with patch("pghc.workload.lease.connect", return_value=client):
+        return Users(View("us-east", load(), {}, Credentials()))
+
+
 def test_who_uses_the_chain_is_learnt_also_when_the_connection_breaks_meanwhile() -> None:
     """Kazoo tells of other names only: what was not read then would not be known until somebody else comes."""
-    users, answer = Users.__new__(Users), Mock()
-    retry = KazooRetry(max_tries=0, delay=0.01)
-    users._region, users._timeout, users._known = "us-east", 1.0, threading.Event()
-    users._client = SimpleNamespace(get_async=lambda _path: answer, retry=retry)
+    answer = Mock()
     holder = json.dumps(Holder("a run", "log", 1, "me", "here", 0.0))
     answer.get.side_effect = [ConnectionLoss(), KazooTimeoutError(), (holder, None)]
-    users._look(["u-0000000001"])
+    users = users_of(Mock(get_async=lambda _path: answer), ["u-0000000001"])
     with pytest.raises(InUse, match="a run: process 1 of me on here"):
         users.check()
 
 
 def test_who_uses_the_chain_is_asked_until_there_is_an_answer_and_no_longer_than_allowed() -> None:
-    users, answer = Users.__new__(Users), Mock()
-    users._region = "us-east"
-    users._client = SimpleNamespace(get_children_async=lambda _path: answer)
+    answer = Mock()
+    users = users_of(Mock(get_children_async=lambda _path: answer), [])
     answer.get.side_effect = [SessionExpiredError(), []]
     users.ask(60)
     answer.get.side_effect = SessionExpiredError()

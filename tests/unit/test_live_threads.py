@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from waiting import until
@@ -19,7 +19,6 @@ from pghc.cluster.topologies import load
 from pghc.errors import BadInput, ClusterError
 from pghc.live.control import Control
 from pghc.live.events import field
-from pghc.live.evidence import Evidence
 from pghc.live.observer import Observer
 from pghc.live.stream import Stream
 
@@ -37,9 +36,8 @@ def hasty() -> Iterator[None]:
 
 @pytest.mark.usefixtures("hasty")
 def test_regions_that_are_seen_at_once_do_not_end_each_others_threads() -> None:
-    observer: Any = Observer.__new__(Observer)
-    observer.stream, observer._evidence = Stream(most=1), Evidence(REGIONS)
-    observer._lock, observer._unnumbered = threading.Lock(), {}
+    with patch.object(threading.Thread, "start"):  # its own threads would look for servers
+        observer: Any = Observer(Mock(topology=load()), Stream(most=1))
 
     def tell(at: int) -> None:
         for first in range(at, 60_000, 30 * len(REGIONS)):
