@@ -1,6 +1,7 @@
 """Makes the names of `table.MOVED` importable from their old modules, also from modules that no longer exist.
 
-Such a module gets a ``__getattr__`` (PEP 562), which Python asks only for names that the module lacks.
+Such a module gets a ``__getattr__`` (PEP 562), which Python asks only for names that the module lacks. A class in
+`table.ATTRIBUTES` gets a descriptor for each released attribute.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ from importlib import import_module
 from importlib.abc import Loader
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
+from typing import Any
 
-from pghc.compat.table import MOVED, REST
+from pghc.compat.table import ATTRIBUTES, MOVED, REST
 
 __all__ = ["OldNames"]
 
@@ -22,7 +24,7 @@ class OldNames:
     """A finder for ``sys.meta_path``. It leaves every module alone that the table does not list."""
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name not in MOVED:
+        if name not in MOVED and name not in ATTRIBUTES:
             return None
         spec = PathFinder.find_spec(name, path, target)
         if spec is None or spec.origin is None:  # without an origin it is a folder that only holds old bytecode
@@ -34,15 +36,35 @@ class OldNames:
 class _PresentModule(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
-        present = vars(module).get("__all__") or [name for name in vars(module) if not name.startswith("_")]
-        vars(module)["__all__"] = [*present, *_names_of(self.name)]
-        vars(module)["__getattr__"] = partial(_moved, self.name)
+        if self.name in MOVED:
+            present = vars(module).get("__all__") or [name for name in vars(module) if not name.startswith("_")]
+            vars(module)["__all__"] = [*present, *_names_of(self.name)]
+            vars(module)["__getattr__"] = partial(_moved, self.name)
+        for path in ATTRIBUTES.get(self.name, ()):
+            kind, _, name = path.partition(".")
+            setattr(vars(module)[kind], name, _OldAttribute(name))
 
 
 class _RemovedModule(Loader):
     def exec_module(self, module: ModuleType) -> None:
         vars(module)["__all__"] = _names_of(module.__name__)
         vars(module)["__getattr__"] = partial(_moved, module.__name__)
+
+
+class _OldAttribute:
+    """Stands for a property of `pghc.compat.attributes`, which cannot be imported before the classes that it uses."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, target: object, _kind: type | None = None) -> object:
+        return self if target is None else self._property().__get__(target)
+
+    def __set__(self, target: object, value: object) -> None:
+        self._property().__set__(target, value)
+
+    def _property(self) -> Any:
+        return getattr(import_module("pghc.compat.attributes"), self._name)
 
 
 def _names_of(old: str) -> list[str]:

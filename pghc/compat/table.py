@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
-__all__ = ["MOVED", "REST"]
+__all__ = ["ATTRIBUTES", "MOVED", "REST"]
 
 #: In place of a name: all other names of a module that no longer exists.
 REST = "*"
+
+#: By today's module: the released attributes of its classes that are now properties in `pghc.compat.attributes`.
+ATTRIBUTES: dict[str, list[str]] = {
+    "pghc.plumbing.queue": ["Queued.allowed"],
+    "pghc.plumbing.sequencer": ["Sequencer.before_taking"],
+    "pghc.plumbing.store": ["Store.alone", "Store.check_chain"],
+    "pghc.writers.causal": ["Causal.writer"],
+}
 
 #: By old module and old name: "module" if the name is the same there, else "module:name".
 MOVED: dict[str, dict[str, str]] = {
@@ -118,10 +126,17 @@ MOVED: dict[str, dict[str, str]] = {
         "await_renewal": "pghc.workload.client_faults",
         "stop_all_threads": "pghc.workload.client_faults",
     },
-    "pghc.workload.runs": {"new_history": "pghc.workload.results", "own_place": "pghc.workload.results"},
+    "pghc.workload.runs": {
+        "ENDS": "pghc.workload.ends",
+        "HISTORIES": "pghc.workload.results",
+        "new_history": "pghc.workload.results",
+        "own_place": "pghc.workload.results",
+    },
     #
     # The command line
     "pghc.cli.commands": {
+        "ALL": "pghc.cli.entries",
+        "LATE": "pghc.cli.entries",
         "LADDER": "pghc.cli.commands.options",
         "WRITERS": "pghc.cli.commands.options",
         "AsJson": "pghc.cli.commands.options",
@@ -164,7 +179,13 @@ MOVED: dict[str, dict[str, str]] = {
         "complete": "pghc.live.elsewhere:for_any_terminal",
     },
     "pghc.api.service": {
+        "BRIEF": "pghc.api.reads",
         "NeverGiven": "pghc.api.reads",
+        "OBSERVE": "pghc.api.reads",
+        "PATIENT": "pghc.api.reads",
+        "READ": "pghc.api.reads",
+        "T": "pghc.api.reads",
+        "VERIFY": "pghc.api.reads",
     },
     #
     # Code that both backends share
@@ -185,6 +206,14 @@ MOVED: dict[str, dict[str, str]] = {
         "zookeeper": "pghc.cluster.connections",
     },
     "pghc.cluster.replacement": {
+        "AHEAD": "pghc.cluster.failover.joining",
+        "ATTEMPTS": "pghc.cluster.failover.promotion",
+        "FOLLOWING": "pghc.cluster.failover.restoring",
+        "ANSWER": "pghc.cluster.failover.servers:ANSWER_SECONDS",
+        "Connection": "pghc.cluster.connections",
+        "OTHER_SCHEMA": "pghc.cluster.connections",
+        "PATIENCE": "pghc.cluster.connections:PATIENCE_SECONDS",
+        "Say": "pghc.cluster.failover.servers",
         "Servers": "pghc.cluster.failover.servers",
         "TooFarBehind": "pghc.cluster.failover.promotion",
         "promote": "pghc.cluster.failover.promotion",
@@ -252,12 +281,30 @@ MOVED: dict[str, dict[str, str]] = {
     },
     #
     # Servers on Kubernetes
-    "pghc.cluster.kubernetes.manifests": {"main": "pghc.cluster.kubernetes.manifests.__main__"},
+    "pghc.cluster.kubernetes.kind": {
+        "FRESH": "pghc.cluster.kubernetes.access",
+        "Json": "pghc.cluster.kubernetes.access",
+        "BEFORE_BASH": "pghc.cluster.kubernetes.programs",
+        "ENDING": "pghc.cluster.kubernetes.programs",
+        "ENGINE": "pghc.cluster.kubernetes.programs",
+        "MEANT": "pghc.cluster.kubernetes.programs",
+        "SCRIPTS": "pghc.cluster.kubernetes.programs",
+        "GLANCE": "pghc.cluster.kubernetes.status",
+        "LOOKING": "pghc.cluster.kubernetes.status",
+    },
+    "pghc.cluster.kubernetes.manifests": {
+        "FIRST_GATEWAY_PORT": "pghc.cluster.kubernetes.gateways:FIRST_PORT",
+        "main": "pghc.cluster.kubernetes.manifests.__main__",
+        "missing_secrets": "pghc.cluster.kubernetes.manifests.once",
+        "missing_states": "pghc.cluster.kubernetes.manifests.once",
+        "new_passwords": "pghc.cluster.kubernetes.manifests.once",
+        "state": "pghc.cluster.kubernetes.manifests.once",
+    },
     "pghc.cluster.kubernetes.once": {REST: "pghc.cluster.kubernetes.manifests.once"},
     "pghc.lab.kubernetes": {REST: "pghc.compat.lessons.kubernetes"},
     #
     # The lessons
-    "pghc.cli.lessons": dict.fromkeys(["CARRIED", "CHECKOUT", "COPY"], "pghc.cli.copies"),
+    "pghc.cli.lessons": dict.fromkeys(["CARRIED", "CHECKOUT", "COPY", "LESSON", "RECORD", "Record"], "pghc.cli.copies"),
     "pghc.lab.board": {REST: "pghc.compat.lessons.board"},
     "pghc.lab.capstone": {REST: "pghc.compat.lessons.capstone"},
     "pghc.lab.carried": {REST: "pghc.compat.lessons.carried"},

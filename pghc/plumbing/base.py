@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from typing import Protocol, Self
+from typing import Protocol, Self, runtime_checkable
 
 from pghc.chain import Row
 from pghc.errors import Indefinite, WrongKind
@@ -59,6 +59,13 @@ class Writer(Protocol):
     def __exit__(self, *_: object) -> None: ...
 
 
+@runtime_checkable
+class _Writes(Protocol):
+    """A writer that needs a queue in front of it: see `Base`."""
+
+    def write(self, requests: Sequence[str], deadline: float) -> dict[str, Row]: ...
+
+
 class Base:
     """The base of all writers. A subclass has an ``append``, as `Writer` describes it, or a ``write``::
 
@@ -81,6 +88,7 @@ class Base:
     log: Sequencer  # reads entries
     _resources: ExitStack
     _joined: int | None = None
+    _has_sequencer = False  # a subclass that opens its own connections may have none
 
     def __init__(self, view: View | None = None, step: Step = no_step) -> None:
         """Connect to the servers of ``view``'s region. Without ``view``, the subclass opens its own connections."""
@@ -93,7 +101,7 @@ class Base:
                 self._resources = stack.pop_all()
 
     def _open(self, stack: ExitStack) -> None:
-        queued = hasattr(self, "write")  # then the queue joins the chain before a write, and does the housekeeping
+        queued = isinstance(self, _Writes)  # then the queue joins the chain before a write, and does the housekeeping
         if self.alone:
             self.store = stack.enter_context(LoneStore(self.view))
         elif queued:
@@ -105,6 +113,7 @@ class Base:
         # Two sessions: ZooKeeper answers each in order, and reads would wait for entries that are being created
         sequencer = Sequencer(self.view) if queued else CheckedSequencer(self.view, self._join_current)
         self.sequencer = stack.enter_context(sequencer)
+        self._has_sequencer = True
         self.log = stack.enter_context(Sequencer(self.view))
         self.store.follow(self.log.client)
         if not queued:
@@ -113,7 +122,7 @@ class Base:
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
         cls.ordering = cls.ordering or cls.__name__.lower()
-        cls.uses_log = cls.uses_log or hasattr(cls, "write")
+        cls.uses_log = cls.uses_log or issubclass(cls, _Writes)
 
     @property
     def node_id(self) -> str:
@@ -145,7 +154,7 @@ class Base:
         self._joined = chain
 
     def _decide(self, view: View, chain: int, proposed: str, timeout: float) -> str:
-        if self.uses_log and hasattr(self, "sequencer"):
+        if self._has_sequencer:
             return self.sequencer.ordering(chain, proposed, timeout)
         return connect_and_decide(view, chain, proposed, timeout)
 

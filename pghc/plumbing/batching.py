@@ -10,12 +10,13 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from pghc.chain import Row
 from pghc.plumbing.arguments import remaining
 from pghc.plumbing.base import Step, no_step
 from pghc.plumbing.entries import Entry
+from pghc.plumbing.guards import CheckedStore
 from pghc.plumbing.queue import BATCH_APPENDS, FINAL, Queued
 from pghc.topology import View
 
@@ -113,6 +114,11 @@ class GroupCommit(Queued, ABC):
         return first, self.unless_moved(cursor, lambda: self.log.read(first, last), list[Entry]())
 
 
+@runtime_checkable
+class _Completes(Protocol):
+    def complete(self, first: int, entries: Sequence[Entry]) -> None: ...
+
+
 class Batches(GroupCommit):
     """Group commit for a writer of your own that has ``write(requests, deadline)`` and no ``append``.
 
@@ -129,6 +135,8 @@ class Batches(GroupCommit):
         self.store = writer.store
         self.sequencer = writer.sequencer
         self.log = writer.log
+        if isinstance(self.store, CheckedStore):
+            self.store.check_with(self.check_chain)  # which joins for the queue and for the writer
         self._resources.callback(writer.close)
         self._keep_house(self._catch_up)
         self._start()
@@ -147,5 +155,5 @@ class Batches(GroupCommit):
         super().stop()
 
     def _catch_up(self, tip: int) -> None:
-        if hasattr(self.writer, "complete"):
+        if isinstance(self.writer, _Completes):
             self.writer.complete(*self._entries_ahead(tip))

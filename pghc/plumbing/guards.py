@@ -44,7 +44,11 @@ class CheckedStore(Store):
 
     def __init__(self, view: View, check: Callable[[int], None]) -> None:
         super().__init__(view)
-        self._check = check
+        self._guard = check
+
+    def check_with(self, check: Callable[[int], None]) -> None:
+        """From now on ask ``check`` instead."""
+        self._guard = check
 
     def apply(
         self,
@@ -54,7 +58,7 @@ class CheckedStore(Store):
         requests: Sequence[tuple[str, int, int]],
         timeout: float | None = None,
     ) -> bool:
-        self._check(old.chain)
+        self._guard(old.chain)
         return super().apply(old, new, rows, requests, timeout)
 
 
@@ -63,9 +67,9 @@ class CheckedSequencer(Sequencer):
 
     def __init__(self, view: View, check: Callable[[float], None]) -> None:
         super().__init__(view)
-        self._check = check
+        self._guard = check
 
     def take(self, entry: Entry, timeout: float | None = None) -> int:
         deadline = self._deadline(timeout)
-        self._check(remaining(deadline))
+        self._guard(remaining(deadline))
         return super().take(entry, remaining(deadline))

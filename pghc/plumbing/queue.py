@@ -41,7 +41,7 @@ from pghc.plumbing.housekeeping import Housekeeping
 from pghc.plumbing.sequencer import SEGMENT_SIZE, Sequencer
 from pghc.topology import View
 
-__all__ = ["BATCH_APPENDS", "FINAL", "MAX_IN_FLIGHT", "Call", "Queued"]
+__all__ = ["BATCH_APPENDS", "FINAL", "MAX_IN_FLIGHT", "Call", "Condition", "Queued"]
 
 T = TypeVar("T")
 
@@ -56,6 +56,9 @@ RECENT_SECONDS = 1.0
 
 #: Errors that a retry cannot cure.
 FINAL = (WrongKind, ClusterError)
+
+#: Gets the seconds that it may take, and raises an error to refuse appends.
+Condition = Callable[[float], object]
 
 
 class Call(Future[Any]):
@@ -87,6 +90,7 @@ class Queued(Base):
     exactly_once = True
     uses_log = True
     ordering = "log"
+    _has_sequencer = True
 
     def __init__(self, view: View, step: Step = no_step) -> None:
         super().__init__(step=step)
@@ -101,9 +105,11 @@ class Queued(Base):
         self._queue: deque[str] = deque()
         self._send_by = math.inf  # no append waits for others for more than a tenth of its time-out
         self._troubles: dict[str, PghcError] = {}  # by the name of the thread that met it
-        #: A further condition of the program that owns the writer, such as its lease. The writer's own checks in
-        #: `admit` do not depend on it. It gets the seconds that it may take, and raises an error to refuse.
-        self.allowed: Callable[[float], object] = lambda _: None
+        self._conditions: list[Condition] = []
+
+    def add_condition(self, condition: Condition) -> None:
+        """Send nothing while ``condition`` refuses. It is asked in addition to all other checks in `admit`."""
+        self._conditions.append(condition)
 
     def _connect(self, segment_size: int = SEGMENT_SIZE, stalled: Callable[[int], None] = lambda _tip: None) -> None:
         """Open the region's connections, and start `Housekeeping`, which calls ``stalled``."""
@@ -314,10 +320,14 @@ class Queued(Base):
             raise trouble
         self.sequencer.await_room("append to the log", timeout)
         joined = self._joined
-        self.allowed(remaining(deadline))  # before joining, which may decide a new chain's ordering
+        self._check_conditions(deadline)  # before joining, which may decide a new chain's ordering
         self._join_current(remaining(deadline))
         if self._joined != joined:  # which may have taken long
-            self.allowed(remaining(deadline))
+            self._check_conditions(deadline)
+
+    def _check_conditions(self, deadline: float) -> None:
+        for condition in self._conditions:
+            condition(remaining(deadline))
 
     def _join_current(self, timeout: float) -> None:
         if cursor := self.store.heard(RECENT_SECONDS):

@@ -256,7 +256,7 @@ class Users:
     def guard(self, writer: Writer) -> None:
         """Let a writer that batches appends ask just before it sends them, as a run may have begun meanwhile."""
         if isinstance(writer, Queued):
-            writer.allowed = self.ask
+            writer.add_condition(self.ask)
 
     def _refuse(self, holders: Sequence[Holder]) -> None:
         if holders:

@@ -19,7 +19,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
-from typing import Self
 
 from pghc.chain import Row
 from pghc.errors import Indefinite, PghcError
@@ -158,8 +157,3 @@ class Causal(GroupCommit):
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
         adapt_overrides(cls, Causal.write, Causal._wait_for_predecessors, Causal._insert)  # these may lack ``deadline``
-
-    @property
-    def writer(self) -> Self:
-        """The object that has `write`, as in `Batches`."""
-        return self

@@ -2,7 +2,9 @@
 
 ``python interfaces.py TREE offers PREFIX...`` lists everything that the checkout in ``TREE`` offers, with the modules
 whose names have these prefixes. ``python interfaces.py TREE keeps FILE`` says what ``TREE`` makes of the names and
-commands that are listed in ``FILE``. Set ``PYTHONPATH`` to the same tree.
+commands that are listed in ``FILE``. ``python interfaces.py TREE names`` lists the names of all modules, with the
+attributes that objects get from their methods, and ``TREE finds FILE`` says what ``TREE`` makes of those.
+Set ``PYTHONPATH`` to the same tree.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ import pkgutil
 import re
 import sys
 import tempfile
+import textwrap
 import typing
 from collections.abc import Iterator
 from contextlib import redirect_stderr, redirect_stdout
@@ -34,7 +37,8 @@ from IPython.core.inputtransformer2 import TransformerManager
 class Types:
     """Descriptions of classes, functions and modules, with those of all classes that calling them gives."""
 
-    def __init__(self) -> None:
+    def __init__(self, attributes: bool) -> None:
+        self.attributes = attributes
         self.found: dict[str, Any] = {}
 
     def describe(self, thing: Any) -> Any:
@@ -64,7 +68,8 @@ class Types:
         for part in reversed(kind.__mro__):
             if not part.__module__.startswith("pghc"):
                 continue
-            members |= {name: {} for name in [*inspect.get_annotations(part), *assigned(part)] if public(name)}
+            names = [*inspect.get_annotations(part), *(assigned(part) if self.attributes else [])]
+            members |= {name: {} for name in names if public(name)}
             for name, value in vars(part).items():
                 if not public(name) or (inspect.isfunction(value) and not value.__module__.startswith("pghc")):
                     continue
@@ -112,7 +117,7 @@ def public(name: str) -> bool:
 def assigned(kind: type) -> list[str]:
     """The attributes that the class's methods give to its objects."""
     try:
-        tree = ast.parse(inspect.cleandoc("if 1:\n" + inspect.getsource(kind)))
+        tree = ast.parse(textwrap.dedent(inspect.getsource(kind)))
     except (OSError, TypeError, SyntaxError):
         return []
     return [
@@ -148,9 +153,9 @@ def offered(prefixes: tuple[str, ...]) -> list[str]:
     return names
 
 
-def python(names: list[str]) -> dict[str, Any]:
+def python(names: list[str], *, attributes: bool) -> dict[str, Any]:
     """What each name is; an error is a text."""
-    types, found = Types(), dict[str, Any]()
+    types, found = Types(attributes), dict[str, Any]()
     for name in names:
         module, _, path = name.partition(":")
         try:
@@ -314,7 +319,7 @@ def offers(tree: Path, prefixes: tuple[str, ...]) -> dict[str, Any]:
     """Everything that the version in ``tree`` offers."""
     names = sorted({*offered(prefixes), *used(tree)})
     return {
-        **python(names),
+        **python(names, attributes=False),
         "options": options(),
         "exit_codes": exit_codes(),
         "routes": routes(),
@@ -325,7 +330,7 @@ def offers(tree: Path, prefixes: tuple[str, ...]) -> dict[str, Any]:
 def keeps(tree: Path, released: dict[str, Any]) -> dict[str, Any]:
     """What the version in ``tree`` makes of what another one offered."""
     return {
-        **python([*released["names"]]),
+        **python([*released["names"]], attributes=True),
         "refused": refused(released["options"]),
         "exit_codes": exit_codes(),
         "variables": variables(tree),
@@ -348,6 +353,10 @@ if __name__ == "__main__":
     where = Path(sys.argv[1])
     if sys.argv[2] == "keeps":
         answer = keeps(where, json.loads(Path(sys.argv[3]).read_text()))
+    elif sys.argv[2] == "names":
+        answer = python(offered(("pghc.",)), attributes=True)
+    elif sys.argv[2] == "finds":
+        answer = python([*json.loads(Path(sys.argv[3]).read_text())["names"]], attributes=True)
     else:
         answer = offers(where, tuple(sys.argv[3:]))
     sys.stdout.write(text(answer))

@@ -118,6 +118,42 @@ def test_every_released_name_can_be_imported_and_used_as_before(known: dict[str,
     assert not lacking, "\n".join(["Released programs use these:", *lacking])
 
 
+#: What 0808f06 had outside the modules that it promised, and today is gone or has other parameters or attributes.
+NOT_KEPT_OF_0808F06 = {
+    "pghc.api.connections": "Connection HEAD_SECONDS",
+    "pghc.api.edge": "BODY_SECONDS Edge MAX_HEADERS MAX_TARGET_BYTES",
+    "pghc.api.pages": "BEGIN DOCS STYLE_ONLY",
+    "pghc.api.process": "GRACE_SECONDS",
+    "pghc.api.service": "Appends FEW GATHER LINGER Reads Service Wait",
+    "pghc.cli.commands": "Timeout api append bench partition reset tail trust verify",
+    "pghc.cli.lessons": "ASIDE Copy Hashes Plan beside find hashes plan renew",
+    "pghc.cluster.kubernetes.kind": "COMPONENT LOOK",
+    "pghc.cluster.kubernetes.manifests": "gateway_ports region_files secret",
+    "pghc.cluster.local.deployment": "PURGE remedy",
+    "pghc.cluster.local.directory": "ClusterDirectory PURGE is_alive",
+    "pghc.cluster.local.fetch": "Tools",
+    "pghc.cluster.local.processes": "memory",
+    "pghc.faults.nemesis": "Clients",
+    "pghc.faults.schedule": "BEGIN BEGINNING BEGUN",
+    "pghc.workload.beginner": "SECONDS main",
+    "pghc.workload.runs": "Crew",
+}
+
+
+@pytest.mark.slow
+def test_the_released_code_has_no_name_or_attribute_that_was_dropped_unnoticed(
+    commit: str, released: Path, tmp_path: Path
+) -> None:
+    old = ask(released, "names")
+    (tmp_path / "names.json").write_text(json.dumps(old))
+    new = ask(ROOT, "finds", str(tmp_path / "names.json"))
+    not_kept = NOT_KEPT_OF_0808F06 if commit == "0808f06" else {}
+    excused = {f"{module}:{name}" for module, names in not_kept.items() for name in names.split()}
+    compare = Comparison(old, new)
+    faults = {name: [*compare.lacks(name, was, new["names"][name])] for name, was in old["names"].items()}
+    assert {name: found for name, found in faults.items() if found and name not in excused} == {}
+
+
 # The command line
 
 

@@ -488,7 +488,8 @@ def test_what_may_not_be_appended_any_more_when_its_turn_comes_is_not_sent(name:
     """A node's clients may not append to the chain of a run that has begun while they waited, nor decide its order."""
     world = World()
     with opened(name, world) as writer, patch.object(world, "ordering", side_effect=AssertionError):
-        writer.allowed = Mock(side_effect=InUse("the chain is in use by a run"))
+        writer.add_condition(Mock(side_effect=InUse("the chain is in use by a run")))
+        writer.add_condition(Mock())
         assert isinstance(outcome(writer, str(uuid4()), 60), InUse)
     assert not world.log
 
@@ -520,7 +521,7 @@ def test_an_append_whose_reply_was_lost_is_indefinite_though_its_second_attempt_
             raise ClusterError("the log does not continue here")
 
     with opened("broadcast", world) as writer:
-        writer.allowed = refuse_the_second
+        writer.add_condition(refuse_the_second)
         answer = outcome(writer, request, 60)
     assert [entry.requests for entry in world.log] == [(request,)]
     assert isinstance(answer, Indefinite), f"{answer!r}, and it is in the log"

@@ -1,0 +1,37 @@
+"""The hooks that objects had in 2fb4eb7 have the same effect today. ``hooks.py`` has the claims."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from clusters import begun
+from release import ROOT, environment
+
+from pghc.cluster import Backend
+
+PROGRAM = Path(__file__).with_name("hooks.py")
+CLAIMS = re.findall(r"^def (\w+)\(view\):", PROGRAM.read_text(), re.MULTILINE)
+
+
+def run(tree: Path, claim: str, cluster: Backend) -> None:
+    command = [sys.executable, "-P", str(PROGRAM), claim]
+    given = json.dumps(begun(cluster)["us-east"].to_dict())
+    done = subprocess.run(command, env=environment(tree), input=given, capture_output=True, text=True, timeout=200)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("claim", CLAIMS)
+def test_a_released_hook_has_its_effect(claim: str, cluster: Backend) -> None:
+    run(ROOT, claim, cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("claim", CLAIMS)
+def test_it_had_the_same_effect_in_the_release(claim: str, cluster: Backend, files_of: Callable[[str], Path]) -> None:
+    run(files_of("2fb4eb7"), claim, cluster)
