@@ -24,6 +24,7 @@ from pghc.cluster import Backend
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import Behind, ClusterError, Conflict, Indefinite, Unavailable
 from pghc.faults.injection import Faults
+from pghc.plumbing import truncation
 from pghc.plumbing.applier import Applier, depose
 from pghc.plumbing.connections import libpq_options
 from pghc.plumbing.entries import Entry, Segment, position_of
@@ -269,6 +270,21 @@ def test_4_a_deposed_applier_cannot_write(views: dict[str, View], stack: ExitSta
     assert list(store.chain()) == rows
 
 
+def test_4_an_applier_writes_only_if_its_position_its_number_and_its_chain_are_the_regions(
+    views: dict[str, View], stack: ExitStack
+) -> None:
+    store = stack.enter_context(Store(next(iter(views.values()))))
+    applier = stack.enter_context(closing(until_applier(store)))
+    start = store.cursor()
+    row = successor(start, store.node)
+    new = after(start, row)
+    requests = [(new_id(), 1, new.position)]
+    for old in (start._replace(position=new.position), start._replace(zk_id=1), start._replace(chain=start.chain - 1)):
+        assert not applier.apply(old, new, [row], requests), old
+    assert store.last() is None
+    assert applier.apply(start, new, [row], requests)
+
+
 def test_4_a_paused_applier_is_replaced_and_changes_nothing_when_it_wakes(
     cluster: Backend, views: dict[str, View], stack: ExitStack
 ) -> None:
@@ -389,6 +405,11 @@ def test_6_who_was_idle_while_its_segment_was_truncated_goes_on_in_the_next(
     assert busy.take(Entry("b-primary", (new_id(),))) == start + 1
     until(lambda: idle.wait_beyond(start, 1.0) == start + 1)
     assert [entry.node_id for entry in idle.read(start + 1, start + 1)] == ["b-primary"]
+
+
+def test_6_a_region_that_has_never_reported_needs_the_whole_log(views: dict[str, View], stack: ExitStack) -> None:
+    sequencer = stack.enter_context(Sequencer(next(iter(views.values()))))
+    assert truncation.reports(sequencer.client, ["silent"], time.monotonic() + 60) == {"silent": 0}
 
 
 def test_6_a_writer_truncates_what_all_regions_have(views: dict[str, View], stack: ExitStack) -> None:

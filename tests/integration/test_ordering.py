@@ -146,6 +146,19 @@ def test_a_students_writer_of_twenty_lines_gets_the_queue_and_the_guard_of_the_o
     assert isinstance(told(stack.enter_context(open_writer("causal", next(iter(views.values()))))), WrongKind)
 
 
+def test_a_students_writer_inserts_nothing_of_the_log_into_a_chain_of_another_kind(
+    views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    view = next(iter(views.values()))
+    store = stack.enter_context(Store(view))
+    stack.enter_context(Sequencer(view)).ordering(store.cursor().chain, "numbered", 60)
+    late = stack.enter_context(open_writer("own_writers:Mine", view))
+    monkeypatch.setattr(late, "admit", lambda _: None)  # it was admitted to the chain before
+    with pytest.raises(Indefinite, match="nothing of the log is inserted"):
+        late.append(new_id(), 60)
+    assert store.last() is None
+
+
 def test_waiting_appends_share_the_next_entry_with_the_callers_that_were_just_answered(
     views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch
 ) -> None:

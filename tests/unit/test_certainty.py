@@ -494,6 +494,22 @@ def test_what_may_not_be_appended_any_more_when_its_turn_comes_is_not_sent(name:
     assert not world.log
 
 
+@pytest.mark.parametrize("name", ["causal", "broadcast"])
+def test_nor_what_is_forbidden_while_the_writer_joins_the_chain(name: str) -> None:
+    """Joining needs a quorum, and a run may begin during the wait for one."""
+    world = World()
+    condition = Mock()
+
+    def begin_a_run(*_: object) -> str:
+        condition.side_effect = InUse("the chain is in use by a run")
+        return "log"
+
+    with opened(name, world) as writer, patch.object(world, "ordering", begin_a_run):
+        writer.add_condition(condition)
+        assert isinstance(outcome(writer, str(uuid4()), 60), InUse)
+    assert not world.log
+
+
 @pytest.mark.parametrize("after", [False, True])
 def test_what_was_lost_is_sent_again_under_the_same_request_id_and_happens_once(after: bool) -> None:
     world, requests = World(), [str(uuid4()), str(uuid4())]

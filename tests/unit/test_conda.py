@@ -25,15 +25,19 @@ from pghc.cluster import conda, surroundings
 
 PACKAGE = "where-1-0.tar.bz2"
 PLACEHOLDER = "/opt/placeholder"
+#: conda would run this script after it has installed the package.
+SCRIPT = "bin/.where-post-link.sh"
 
 
 def package() -> bytes:
     """Its program prints the folder that it was installed for."""
     program = {"_path": "bin/where", "path_type": "hardlink", "file_mode": "text", "prefix_placeholder": PLACEHOLDER}
+    script = {"_path": SCRIPT, "path_type": "hardlink"}
     files = {
+        SCRIPT: '#!/bin/sh\necho > "$PREFIX/script-has-run"\n',
         "bin/where": f"#!/bin/sh\necho '{PLACEHOLDER}'\n",
         "info/index.json": json.dumps({"name": "where", "version": "1", "build": "0", "build_number": 0}),
-        "info/paths.json": json.dumps({"paths_version": 1, "paths": [program]}),
+        "info/paths.json": json.dumps({"paths_version": 1, "paths": [program, script]}),
     }
     content = io.BytesIO()
     with tarfile.open(fileobj=content, mode="w:bz2") as archive:
@@ -139,6 +143,19 @@ def test_ctrl_c_leaves_no_process_and_no_folder_and_the_next_try_succeeds(channe
     assert not conda.folder("Where", ["where"]).exists()
     channel.delivers.set()
     assert (conda.install("Where", ["where"], print) / "where").exists()
+
+
+def test_nothing_that_a_killed_installation_has_left_gets_into_the_next(channel: Channel) -> None:
+    left = conda.folder("Where", ["where"]).with_name("unfinished") / "bin"
+    left.mkdir(parents=True)
+    (left / "half-of-another").touch()
+    assert not (conda.install("Where", ["where"], print) / "half-of-another").exists()
+
+
+def test_no_script_of_a_package_is_run(channel: Channel) -> None:
+    folder = conda.install("Where", ["where"], print).parent
+    assert (folder / SCRIPT).exists()
+    assert not (folder / "script-has-run").exists()
 
 
 def test_a_package_that_was_changed_on_its_way_is_refused(channel: Channel) -> None:

@@ -103,6 +103,21 @@ def test_a_checkout_whose_version_stays_the_same_still_shows_each_new_lesson(
     assert there(copy)["01-one.1.ipynb"] == "my better answer"
 
 
+def test_with_a_damaged_record_no_file_is_replaced_and_the_new_versions_still_arrive(copy: Path, newer: Path) -> None:
+    lay(copy, {"01-one.ipynb": "my answer", RECORD: "{"})
+    before = there(copy)
+    assert update(copy, newer, "2").kept == {"00-tour.ipynb": "00-tour.2.ipynb", "01-one.ipynb": "01-one.2.ipynb"}
+    assert before.items() <= there(copy).items()
+
+
+def test_a_link_of_the_reader_stays_although_its_target_is_away(copy: Path, newer: Path, tmp_path: Path) -> None:
+    link = copy / "01-one.ipynb"
+    link.unlink()
+    link.symlink_to(tmp_path / "unplugged disk/mine.ipynb")
+    assert update(copy, newer, "2").kept == {"01-one.ipynb": "01-one.2.ipynb"}
+    assert link.is_symlink()
+
+
 def test_missing_files_are_copied_again(source: Path, copy: Path) -> None:
     shutil.rmtree(copy / "solutions")
     update(copy, source, "1")
@@ -151,6 +166,16 @@ def test_no_file_outside_the_copy_is_removed(copy: Path, in_folders: Path, tmp_p
     (copy / "solutions").symlink_to(moved)
     update(copy, in_folders, "2")
     assert there(moved) == {"00.py": "answer"}
+
+
+@pytest.mark.parametrize("absolute", [False, True])
+def test_nor_one_that_the_record_names(absolute: bool, copy: Path, in_folders: Path) -> None:
+    outside = lay(copy.parent.resolve(), {"00.py": "answer"}) / "00.py"
+    record = json.loads((copy / RECORD).read_text())
+    record[str(outside) if absolute else "../00.py"] = record["solutions/00.py"]
+    (copy / RECORD).write_text(json.dumps(record))
+    update(copy, in_folders, "2")
+    assert outside.exists()
 
 
 # Whatever happens in whatever order

@@ -84,6 +84,23 @@ def test_installed_programs_serve_also_behind_unsuitable_ones(forge: CondaForge,
     assert forge.asked == []
 
 
+def test_no_program_is_taken_from_the_current_directory(
+    forge: CondaForge, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    here = postgres(tmp_path / "downloads", "18.1")
+    java(here, "21.0.2")
+    monkeypatch.chdir(here)
+    monkeypatch.setenv("PATH", ":.")  # an empty entry means this directory, too
+    find_tools(print)
+    assert forge.asked == ["Postgres", "Java"]
+
+
+def test_a_postgres_that_lacks_a_program_is_passed_over(forge: CondaForge, tmp_path: Path) -> None:
+    (postgres(tmp_path / "first", "18.1") / "pg_basebackup").unlink()
+    complete = postgres(tmp_path / "second", "18.1")
+    assert find_tools(print).postgres == complete
+
+
 def test_the_systems_postgres_is_found_outside_of_path(forge: CondaForge, tmp_path: Path) -> None:
     system = postgres(tmp_path / "system/18/bin", "18.1")
     assert find_tools(print).postgres == system
