@@ -49,6 +49,7 @@ def fork_tree(
     forked = [n for n, claims in places.items() if len(claims) > 1]
     strays = [row for row in everything if _is_stray(graph, row)]
     firsts = [row for row in shown if link(row.zk_id, row.node_id, ROOT) == row.hash and not graph.in_degree(row)]
+    width = shown[-1].zk_id - first + 1 if shown else 1
     if firsts and first == 1:
         height = sum(lanes[row] for row in firsts) / len(firsts)
         axes.plot(0, height, "s", color="white", markeredgecolor=INK, markersize=10, zorder=3)
@@ -56,11 +57,11 @@ def fork_tree(
             "empty", (0, height), xytext=(0, -11), textcoords="offset points", fontsize=7, ha="center", va="top"
         )
         for row in firsts:
-            axes.annotate("", (row.zk_id, lanes[row]), (0, height), arrowprops=_arrow(wrong=row.zk_id != 1))
-    for before, row, data in graph.edges(data=True):
+            axes.annotate("", (row.zk_id, lanes[row]), (0, height), arrowprops=_arrow(row.zk_id, width))
+    for before, row in graph.edges:
         if row in lanes and before in lanes:
             start = before.zk_id, lanes[before]
-            axes.annotate("", (row.zk_id, lanes[row]), start, arrowprops=_arrow(wrong=data["skips"]))
+            axes.annotate("", (row.zk_id, lanes[row]), start, arrowprops=_arrow(row.zk_id - before.zk_id, width))
     for row in shown:
         number = writers.index(row.node_id)
         bad = len(places[row.zk_id]) > 1 or row in strays
@@ -106,11 +107,12 @@ def fork_tree(
     return plot.state(heading, f"Tree of entries by the hash they follow: {words}")
 
 
-def _arrow(*, wrong: bool) -> dict[str, object]:
-    """How to draw that an entry was made after another one."""
+def _arrow(length: int, width: int) -> dict[str, object]:
+    """How to draw that an entry was made after the one ``length`` numbers back, in a figure of ``width`` numbers."""
     ends: dict[str, object] = {"arrowstyle": "-|>", "shrinkA": 7, "shrinkB": 9}
-    if wrong:
-        return ends | {"color": RED, "linewidth": 2.2, "linestyle": "--", "connectionstyle": "arc3,rad=-0.3"}
+    if length != 1:
+        bend = min(0.3, 0.15 * width / max(length, 1))  # a long arc is flatter, so that it stays below the heading
+        return ends | {"color": RED, "linewidth": 2.2, "linestyle": "--", "connectionstyle": f"arc3,rad={-bend}"}
     return ends | {"color": INK, "linewidth": 1.2}
 
 
