@@ -1,7 +1,7 @@
 """Released attributes that today's classes do without. `table.ATTRIBUTES` lists them, and `finder` adds them.
 
-Three were hooks of every `Store` or `Sequencer`. Today each check has a subclass in `pghc.plumbing.guards`, so setting
-a hook turns its object into an instance of the subclass.
+The checks behind ``alone`` and ``before_taking`` are in subclasses today (`pghc.plumbing.guards`), so setting one of
+these hooks turns its object into an instance of the subclass.
 """
 
 from __future__ import annotations
@@ -10,8 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from pghc.chain import Row
-from pghc.plumbing.guards import CheckedSequencer, CheckedStore, LoneStore
-from pghc.plumbing.queue import Condition, Queued
+from pghc.plumbing.guards import CheckedSequencer, LoneStore
 
 __all__ = ["allowed", "alone", "before_taking", "check_chain", "writer"]
 
@@ -41,35 +40,32 @@ def _set_alone(store: Any, value: bool) -> None:
     _add_guard(store, _OptionallyLoneStore)
 
 
-def _check_of(guard: type[CheckedStore | CheckedSequencer]) -> property:
-    """The check that ``guard`` calls. An object without that guard refuses nothing."""
-
-    def get(target: object) -> Callable[[Any], object]:
-        return target._guard if isinstance(target, guard) else lambda _: None
-
-    def replace(target: Any, check: Callable[[Any], object]) -> None:
-        target._guard = check
-        _add_guard(target, guard)
-
-    return property(get, replace)
+def _before_taking(sequencer: object) -> Callable[[float], object]:
+    return sequencer._guard if isinstance(sequencer, CheckedSequencer) else lambda _: None
 
 
-def _all_conditions(queue: Queued) -> Condition:
-    conditions = list(queue._conditions)  # as they are now, because a new condition may call the result
-
-    def check(timeout: float) -> None:
-        for condition in conditions:
-            condition(timeout)
-
-    return check
+def _set_before_taking(sequencer: Any, check: Callable[[float], object]) -> None:
+    sequencer._guard = check
+    _add_guard(sequencer, CheckedSequencer)
 
 
-def _replace_conditions(queue: Queued, condition: Condition) -> None:
-    queue._conditions = [condition]
+def _as_one(attribute: str) -> property:
+    """A single hook that stands for the list of checks in ``attribute``."""
+
+    def get(target: object) -> Callable[[Any], None]:
+        checks = list(getattr(target, attribute))  # as they are now, because a new check may call the result
+
+        def call_all(argument: object) -> None:
+            for check in checks:
+                check(argument)
+
+        return call_all
+
+    return property(get, lambda target, check: setattr(target, attribute, [check]))
 
 
 alone = property(_is_alone, _set_alone)
-check_chain = _check_of(CheckedStore)
-before_taking = _check_of(CheckedSequencer)
-allowed = property(_all_conditions, _replace_conditions)
+check_chain = _as_one("_checks")
+before_taking = property(_before_taking, _set_before_taking)
+allowed = _as_one("_conditions")
 writer = property(lambda causal: causal)  # the object that has ``write``

@@ -61,7 +61,12 @@ class _OldAttribute:
         return self if target is None else self._property().__get__(target)
 
     def __set__(self, target: object, value: object) -> None:
+        vars(target)[f"_{self._name}_before"] = self.__get__(target)
         self._property().__set__(target, value)
+
+    def __delete__(self, target: object) -> None:
+        """Undo the last assignment, as `unittest.mock.patch` expects."""
+        self._property().__set__(target, vars(target).pop(f"_{self._name}_before"))
 
     def _property(self) -> Any:
         return getattr(import_module("pghc.compat.attributes"), self._name)

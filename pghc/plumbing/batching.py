@@ -16,7 +16,6 @@ from pghc.chain import Row
 from pghc.plumbing.arguments import remaining
 from pghc.plumbing.base import Step, no_step
 from pghc.plumbing.entries import Entry
-from pghc.plumbing.guards import CheckedStore
 from pghc.plumbing.queue import BATCH_APPENDS, FINAL, Queued
 from pghc.topology import View
 
@@ -135,8 +134,7 @@ class Batches(GroupCommit):
         self.store = writer.store
         self.sequencer = writer.sequencer
         self.log = writer.log
-        if isinstance(self.store, CheckedStore):
-            self.store.check_with(self.check_chain)  # which joins for the queue and for the writer
+        self.store.add_check(self.check_chain)  # also if the writer has opened a plain `Store`
         self._resources.callback(writer.close)
         self._keep_house(self._catch_up)
         self._start()

@@ -5,13 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from pghc.chain import Row
 from pghc.errors import WrongKind
 from pghc.plumbing.arguments import remaining
 from pghc.plumbing.entries import Entry
-from pghc.plumbing.fold import Cursor
 from pghc.plumbing.sequencer import Sequencer
 from pghc.plumbing.store import Store
 from pghc.topology import View
@@ -44,22 +43,7 @@ class CheckedStore(Store):
 
     def __init__(self, view: View, check: Callable[[int], None]) -> None:
         super().__init__(view)
-        self._guard = check
-
-    def check_with(self, check: Callable[[int], None]) -> None:
-        """From now on ask ``check`` instead."""
-        self._guard = check
-
-    def apply(
-        self,
-        old: Cursor,
-        new: Cursor,
-        rows: Sequence[Row],
-        requests: Sequence[tuple[str, int, int]],
-        timeout: float | None = None,
-    ) -> bool:
-        self._guard(old.chain)
-        return super().apply(old, new, rows, requests, timeout)
+        self.add_check(check)
 
 
 class CheckedSequencer(Sequencer):

@@ -11,7 +11,7 @@ Larger statements are functions in ``schema.sql``.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from uuid import UUID
 
 from pghc.chain import Row
@@ -31,6 +31,11 @@ class Store(Primary):
     def __init__(self, view: View, *, timeout: float = 5.0, connections: int = 8) -> None:
         super().__init__(view, timeout=timeout, connections=connections)
         self._progress = Progress(self)
+        self._checks: list[Callable[[int], object]] = []
+
+    def add_check(self, check: Callable[[int], object]) -> None:
+        """Let `apply` call ``check`` first, with the position where the chain began. It raises an error to refuse."""
+        self._checks.append(check)
 
     def close(self) -> None:
         self._progress.close()
@@ -85,6 +90,8 @@ class Store(Primary):
         longer at ``old``. Rows that have already arrived by replication are accepted if they are the same. Raises
         `Conflict` when a different row or request is there, `Unavailable`, or `Indefinite` when the answer was lost.
         """
+        for check in self._checks:
+            check(old.chain)
         what = f"apply log positions {old.position + 1} to {new.position}"
         zk_ids, node_ids, hashes = zip(*rows, strict=True) if rows else ((), (), ())
         ids, _, positions = zip(*requests, strict=True) if requests else ((), (), ())

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import sys
+from unittest import mock
 from uuid import uuid4
 
 import pytest
@@ -145,6 +146,26 @@ def a_subclass_of_batches_checks_what_its_writer_applies(view):
         with pytest.raises(RefusedError):
             writer.append(str(uuid4()), 60)
         assert writer.store.last() is None
+
+
+def batches_checks_a_store_that_its_writer_has_opened(view):
+    class Mine(Base):
+        def write(self, _requests, _deadline):
+            raise NotImplementedError
+
+    mine = Mine(view)
+    with Store(view) as store:
+        mine.store = store
+        mine.sequencer.ordering(store.cursor().chain, "numbered")
+        with Batches(mine), pytest.raises(WrongKind):
+            apply(store)
+
+
+def a_hook_can_be_patched_for_a_block(view):
+    with Store(view) as store:
+        with mock.patch.object(store, "check_chain", refuse), pytest.raises(RefusedError):
+            apply(store)
+        assert apply(store)
 
 
 globals()[sys.argv[1]](View.from_dict(json.load(sys.stdin)))
