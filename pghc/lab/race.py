@@ -116,7 +116,7 @@ class _Client:
         if isinstance(number, int) and (row := self._db[self.region].execute(query, [number, self.region]).fetchone()):
             return Row(*row)
         what = f"in {self.region} your function returned {number!r}, which is not the zk_id of an entry of that region"
-        raise BadInput(what, "Insert the entry with the region's name as its node_id, and return its zk_id.")
+        raise BadInput(what, "Commit the entry with the region's name as its node_id, and return its zk_id.")
 
 
 def _labelled(writes: Sequence[Message]) -> list[Message]:
