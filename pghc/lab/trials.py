@@ -94,6 +94,8 @@ class Trials:
         for at in range(1, MOST_CALLS + 1):
             if not (self._interrupted(Interruption(at, "reply")) and self._interrupted(Interruption(at, "request"))):
                 break
+        if not self.interruptions:
+            raise Wrong("Your function changes nothing in ZooKeeper. Real regions do not share Python variables.")
 
     def _interrupted(self, interruption: Interruption) -> bool:
         """Whether the function made enough calls to be interrupted."""

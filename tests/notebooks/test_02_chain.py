@@ -46,6 +46,7 @@ def test_the_model_solution_and_another_right_one_are_green(exercise, name, othe
     [
         ("append", '(0, "")', '(-1, "")', "the next number is 1"),
         ("append", "zk_id desc", "zk_id", "Your run: The chain forks at 2"),
+        ("append", "order by zk_id desc", "order by ctid desc", "Your run: The chain forks at 2"),
         ("append", "link(number + 1,", "link(number,", "but the MD5 of '1us-east'"),
         ("verify", "lag(hash, 1, '')", "lag(hash)", "Mind NULL"),
         ("verify", "zk_id <> previous_id + 1 or ", "", "must follow entry 3"),

@@ -30,6 +30,7 @@ def test_the_model_solution_and_a_common_prefix_are_green():
     [
         ("*chains.values()", "*[*chains.values()][:2]", "all regions count"),
         ("set(entries)", "{entry[0] for entry in entries}", "their entries 3 differ"),
+        ("set(entries)", "set(entries if len({*map(len, chains.values())}) == 1 else ())", "is behind"),
         ("break", "continue", "the first difference counts"),
     ],
 )

@@ -141,6 +141,24 @@ def test_a_wrong_retry_is_red_for_its_reason(lesson: Lesson, part: str, instead:
     assert complaint in said
 
 
+IN_MEMORY = """
+from itertools import count
+from threading import Lock
+
+numbers_given, next_number, one_at_a_time = {}, count(1), Lock()
+
+def take_number(zk, request_id):
+    with one_at_a_time:
+        if request_id not in numbers_given:
+            numbers_given[request_id] = next(next_number)
+        return numbers_given[request_id]
+"""
+
+
+def test_a_sequencer_in_python_variables_is_red(lesson: Lesson) -> None:
+    assert "changes nothing in ZooKeeper" in lesson.answer("take-number", IN_MEMORY)
+
+
 def test_the_check_of_the_released_lesson_also_retries_an_old_request(lesson: Lesson) -> None:
     lesson.run(FIRST_NODE_COUNTS)
     lesson.run("""

@@ -24,7 +24,8 @@ def fenced_write(connection, token, body):
         if token < connection.execute("select token from notice for update").fetchone()[0]:
             return False
         connection.execute("update notice set body = %s, token = %s", [body, token])
-        return True
+    connection.commit()
+    return True
 """
 
 
@@ -90,6 +91,20 @@ def test_forgetting_the_token_is_red(lesson: Lesson) -> None:
     assert "token 3. It should be refused" in said
 
 
-def test_a_comparison_between_two_statements_is_red(lesson: Lesson) -> None:
-    said = lesson.answer("fence", ROW_LOCK.replace(" for update", ""))
-    assert said.startswith("RED: Token 20 has written"), said
+@pytest.mark.parametrize(("part", "instead"), [(" for update", ""), ("with connection.transaction()", "if True")])
+def test_a_comparison_between_two_statements_is_red(lesson: Lesson, part: str, instead: str) -> None:
+    said = lesson.answer("fence", ROW_LOCK.replace(part, instead))
+    assert said.startswith("RED: Token 20 writes"), said
+
+
+IN_MEMORY = """
+tokens_seen = []
+
+def fenced_write(connection, token, body):
+    tokens_seen.append(token)
+    return connection.execute("update notice set body = %s where %s", [body, token == max(tokens_seen)]).rowcount == 1
+"""
+
+
+def test_a_token_in_a_python_variable_is_red(lesson: Lesson) -> None:
+    assert "The column token is still 0" in lesson.answer("fence", IN_MEMORY)

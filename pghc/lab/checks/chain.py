@@ -37,6 +37,7 @@ def append_in_turn(db: Database, answer: Callable[[str], object], regions: Seque
     for region in regions:
         last = chain[-1] if chain else None
         expected = successor(last, region)
+        db[region].execute("update chain set hash = hash where zk_id = 1")  # a table has no order: now this row is last
         returned = in_threads({region: partial(answer, region)}, ANSWER_SECONDS)[region]
         rows = chain_of(db, region)
         where = f"In {region}, after {f'entry {last.zk_id}' if last else 'an empty chain'},"

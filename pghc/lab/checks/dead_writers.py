@@ -29,6 +29,15 @@ Write = Callable[[Connection, int, str], object]
 ANSWER_SECONDS = 20.0
 INSERT = "insert into chain values (%s, %s, %s)"
 NOTICE = "create table notice (id int primary key, body text, token bigint); insert into notice values (1, '', 0)"
+#: Makes a session wait before each change of the notice, while the check holds a lock named after that session
+PAUSES = """
+create function pause() returns trigger language plpgsql as $$
+begin
+    perform pg_advisory_xact_lock(pg_backend_pid());
+    return null;
+end $$;
+create trigger pause before insert or update or delete on notice for each statement execute function pause();
+"""
 
 
 @checker
@@ -89,8 +98,9 @@ def _chains(db: Database) -> dict[str, list[Row]]:
 @checker
 def fenced_write(lab: Lab, write: Write) -> str:
     """``write`` refuses a token that is older than the newest one that has written, also in a race."""
-    with lab.database(NOTICE) as db, closing(db.connect(db.regions[0])) as connection:
-        rival = db[db.regions[0]]
+    region = lab.regions[0]
+    with lab.database(f"{NOTICE}; {PAUSES}") as db, closing(db.connect(region)) as connection:
+        observer = db[region]
         accepted: list[int] = []
         body = ""
         for step, token in enumerate([1, 1, 5, 3, 4, 5, 12, 9]):
@@ -101,14 +111,29 @@ def fenced_write(lab: Lab, write: Write) -> str:
             if allowed:
                 accepted.append(token)
                 body = text
-            _compare(rival, story, found, allowed, body)
-        story = "Token 20 has written, and commits while a write with token 15 is under way."
-        with rival.transaction():
-            write(rival, 20, "newer")
-            running = in_thread(partial(write, connection, 15, "older"))
-            _until_blocked(rival, connection, running)
-        _compare(rival, story, _result(running, story), False, "newer")
+            _compare(observer, story, found, allowed, body)
+        if observer.execute("select token from notice").fetchall() == [(0,)]:
+            raise Wrong("The column token is still 0. Store the token there, because holders share no Python variable.")
+        with closing(db.connect(region)) as rival:
+            _overtaken(observer, connection, rival, write)
     return "A holder can write many times. Once its successor has written, its writes change nothing."
+
+
+def _overtaken(observer: Connection, older: Connection, newer: Connection, write: Write) -> None:
+    """The write with token 15 is paused before it changes the table. Token 20 may pass it, or wait for it."""
+    story = "Token 20 writes while a write with token 15 is paused before its update."
+    with observer.transaction():
+        observer.execute("select pg_advisory_xact_lock(%s)", [older.info.backend_pid])
+        paused = in_thread(partial(write, older, 15, "older"))
+        _until_blocked(observer, older, paused)
+        passing = in_thread(partial(write, newer, 20, "newer"))
+        if not _until_blocked(observer, newer, passing):
+            raise Wrong(f"{story} It waits, but not for a lock in Postgres. Real holders share no Python lock.")
+        overtook = passing.done()
+    accepted = _result(paused, story)
+    _compare(observer, story, _result(passing, story), True, "newer")
+    if overtook and accepted:
+        raise Wrong(f"{story} The write with token 15 changed nothing, but you return {accepted!r} for it.")
 
 
 def _compare(connection: Connection, story: str, found: object, allowed: bool, body: str) -> None:
@@ -118,12 +143,13 @@ def _compare(connection: Connection, story: str, found: object, allowed: bool, b
         raise Wrong(f"{story} {should} You return {found!r}, and the table has {', '.join(map(repr, stored))}.")
 
 
-def _until_blocked(holder: Connection, waiter: Connection, running: Future[Any]) -> None:
-    """Wait until the reader's call waits for a lock, or has ended."""
+def _until_blocked(holder: Connection, waiter: Connection, running: Future[Any]) -> bool:
+    """Wait until the reader's call waits for a lock, or has ended. Returns False if it does neither in time."""
     deadline = time.monotonic() + ANSWER_SECONDS
     while time.monotonic() < deadline and not wait([running], 0.02).done:
         if holder.execute("select unnest(pg_blocking_pids(%s))", [waiter.info.backend_pid]).fetchone():
-            return
+            return True
+    return running.done()
 
 
 def _result(running: Future[T], story: str) -> T:

@@ -20,9 +20,11 @@ def last_common(answer: Callable[[dict[str, list[Row]]], int]) -> str:
     cases = [
         ([good, good], 4, "two equal chains of 4 entries", "they agree to their end"),
         ([good, good[:3]], 3, "one region that lacks the newest of 4 entries", "entry 4 is not in all regions"),
+        ([good[:3], good], 3, "a first region that lacks the newest of 4 entries", "entry 4 is not in all regions"),
         ([good, forked], 2, "two chains of 4 entries that fork after entry 2", "their entries 3 differ"),
         ([good, good, forked], 2, "three regions, of which the third has forked", "all regions count"),
         ([good, forked, good], 2, "three regions, of which the second has forked", "all regions count"),
+        ([good, forked[:3]], 2, "a region that has forked and is behind", "their entries 3 differ"),
         ([good, changed], 1, "two chains that differ only in the hash of entry 2", "the first difference counts"),
         ([good, []], 0, "a region without any entry", "no entry is in all regions"),
     ]

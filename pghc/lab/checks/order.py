@@ -43,10 +43,12 @@ def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], i
         clients[region].create("/numbers/n-", sequence=True, makepath=True)  # a writer whose entry is on its way
         expected = len(lab.regions) + 2
         found = in_threads({region: partial(answer, db[region], clients[region], region)}, ANSWER_SECONDS)[region]
-        if found != expected:
+        written = chain_of(db, region)[-1].zk_id
+        if not found == written == expected:
             raise Wrong(
-                f"Another writer took the number {expected - 1}, and its entry is on its way. You wrote entry {found} "
-                f"instead of {expected}, so your numbers are not from ZooKeeper. Use the result of take_number(zk)."
+                f"Another writer took the number {expected - 1}, and its entry is on its way. Your number is "
+                f"{expected}, but you wrote entry {written} and returned {found}, so your numbers are not from "
+                "ZooKeeper. Use the result of take_number(zk)."
             )
     return "While the regions take turns, your writer makes a valid chain with ZooKeeper's numbers."
 
@@ -66,10 +68,10 @@ def wait_for(lab: Lab, answer: Wait) -> str:
         _present(db, here, answer, 1, chain[0].hash, "entries 1 and 2")
         with db.hold(far, here):
             db[far].execute(_INSERT, chain[2])
-            _never_arrives(db, here, answer)
+            late = max(LATE_SECONDS, _never_arrives(db, here, answer) + 1)  # longer than any fixed time-out
             db[here].execute(_INSERT, chain[3])
             waiting = in_thread(partial(answer, db.connect(here), 3, ANSWER_SECONDS))
-            if wait([waiting], timeout=LATE_SECONDS).done:
+            if wait([waiting], timeout=late).done:
                 what = f"{here} had the entries 1, 2 and 4, and you were to wait {ANSWER_SECONDS:g} s for entry 3"
                 raise Wrong(f"{what}. But you {_ending(waiting)} before it arrived. Wait for exactly that entry.")
         db.settle()
@@ -90,8 +92,8 @@ def _present(db: Database, region: str, answer: Wait, number: int, expected: str
         raise Wrong(f"{asked} returned {found!r}. It must return {expected!r}.")
 
 
-def _never_arrives(db: Database, region: str, answer: Wait) -> None:
-    """Append entry 4 with the reader's wait while entry 3 is held on its link."""
+def _never_arrives(db: Database, region: str, answer: Wait) -> float:
+    """Append entry 4 with the reader's wait while entry 3 is held on its link. Returns the seconds of that wait."""
     what = f"A cut link kept entry 3 from {region}, and the writer of entry 4 had a time-out of {TIMEOUT_SECONDS:g} s"
     began = time.monotonic()
     waiting = in_thread(partial(answer, db[region], 3, TIMEOUT_SECONDS))
@@ -100,7 +102,7 @@ def _never_arrives(db: Database, region: str, answer: Wait) -> None:
     if isinstance(waiting.exception(), TimeoutError):
         if (waited := time.monotonic() - began) < 0.8 * TIMEOUT_SECONDS:
             raise Wrong(f"{what}. You gave up after only {waited:.1f} s.")
-        return
+        return waited
     if waiting.exception():
         raise Wrong(f"{what}. You {_ending(waiting)}. Raise TimeoutError.")
     db[region].execute(_INSERT, Row(4, region, link(4, region, waiting.result() or ROOT)))
