@@ -173,6 +173,7 @@ class Figures:
                 heading = f"{early} {row.label} before entry {before.label} had arrived"
             return [before.label, row.label], heading
         if anomaly.kind == "fork" and len(names) >= 2:
+            names = [label for label in at if label.split()[0] == str(anomaly.zk_id)]  # the anomaly names only two
             return names, f"{len(names)} entries claim place {anomaly.zk_id}: none of their writers knew of another"
         return names, ""
 
