@@ -13,6 +13,7 @@ from clusters import unfork
 from release import RELEASES, ROOT
 from testbook import testbook
 
+from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.local.embedded import Embedded
 
 #: These lessons need Kubernetes.
@@ -24,12 +25,12 @@ CELL_SECONDS = 300
 MARKS = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
-def lessons_of(commit: str) -> list[str]:
-    """The commit's lessons that do not need Kubernetes. The list is empty if the clone lacks the commit."""
+def lessons_of(commit: str, *, on_kind: bool = False) -> list[str]:
+    """The commit's lessons without Kubernetes, or those on it. The list is empty if the clone lacks the commit."""
     command = ["git", "ls-tree", "--name-only", commit, "notebooks/"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     files = [Path(line) for line in done.stdout.splitlines()]
-    return [file.stem for file in files if file.suffix == ".ipynb" and not file.name.startswith(ON_KIND)]
+    return [file.stem for file in files if file.suffix == ".ipynb" and file.name.startswith(ON_KIND) == on_kind]
 
 
 def part(number: int) -> list[object]:
@@ -41,7 +42,7 @@ def part(number: int) -> list[object]:
     return [*always, *others][number - 1 :: PARTS]
 
 
-def check_after_running(name: str, tree: Path, cluster: Embedded) -> str:
+def check_after_running(name: str, tree: Path, cluster: Embedded | Kind) -> str:
     """Run this lesson of the release in ``tree``. Returns what its check then says about the model solution."""
     cluster.up()
     notebooks = tree / "notebooks"
@@ -52,8 +53,9 @@ def check_after_running(name: str, tree: Path, cluster: Embedded) -> str:
         "iopub_timeout": CELL_SECONDS,
     }
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PGHC_BACKEND", "embedded")
-        patch.setenv("PGHC_DIR", str(cluster.directory))
+        patch.setenv("PGHC_BACKEND", cluster.name)
+        if isinstance(cluster, Embedded):
+            patch.setenv("PGHC_DIR", str(cluster.directory))
         with testbook(notebooks / f"{name}.ipynb", execute=False, **options) as lesson:
             lesson.execute()  # fails at the first cell that does
             lesson.inject((notebooks / f"solutions/{name[:2]}.py").read_text(), pop=True)
