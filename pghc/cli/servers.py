@@ -106,7 +106,7 @@ def check_server(cluster: Backend, name: str) -> None:
 
 def hurt(fault: AbstractContextManager[None], seconds: float, what: str) -> None:
     """Break something for ``seconds`` or until Ctrl-C, then heal it."""
-    interrupts.leaves(f"{what}: healed")
+    interrupts.leaves(f"the fault is healed: {what}")
     with interrupts.held(), fault, terminal.bar(f"{what} for {seconds:g} s"):
         interrupts.sleep(seconds)
     terminal.say(f"{what}: healed")

@@ -118,7 +118,7 @@ def test_every_released_name_can_be_imported_and_used_as_before(known: dict[str,
     assert not lacking, "\n".join(["Released programs use these:", *lacking])
 
 
-#: What 0808f06 had outside the modules that it promised, and today is gone or has other parameters or attributes.
+#: Internal names of 0808f06, which it did not promise. Today each is gone, or has other parameters or attributes.
 NOT_KEPT_OF_0808F06 = {
     "pghc.api.connections": "Connection HEAD_SECONDS",
     "pghc.api.edge": "BODY_SECONDS Edge MAX_HEADERS MAX_TARGET_BYTES",
