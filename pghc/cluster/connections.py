@@ -41,11 +41,11 @@ def zookeeper(view: View) -> Iterator[Client]:
 
 
 @contextmanager
-def connected(view: View, node: str) -> Iterator[Connection]:
+def connected(view: View, node: str, seconds: float = PATIENCE_SECONDS) -> Iterator[Connection]:
     """A superuser's connection. Every error inside the block becomes a `ClusterError` that names the node."""
     try:
         with BoundedConnection.connect(**libpq_options(view.conninfo(node, admin=True)), autocommit=True) as connection:
-            connection.seconds = PATIENCE_SECONDS
+            connection.seconds = seconds
             yield connection
     except psycopg.Error as error:
         why = " ".join(str(error).split()) or type(error).__name__

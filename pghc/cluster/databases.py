@@ -49,6 +49,9 @@ T = TypeVar("T")
 
 NAME = re.compile(r"pghc_own_(?P<machine>[0-9a-f]{8})_(?P<pid>[0-9]+)_[0-9a-f]{6}")
 
+#: Postgres's default for `authentication_timeout`. With less, replication cannot log in over a very slow link.
+LOGIN_SECONDS = 60.0
+
 #: The databases that this process uses now.
 _in_use: set[str] = set()
 
@@ -232,7 +235,8 @@ def _drop_slots(view: View, name: str) -> None:
 
 def _drop_database(view: View, name: str) -> None:
     _drop_slots(view, name)
-    with connected(view, view.primary()) as connection:
+    # `drop database` waits for every unfinished login, such as that of a client that gave up
+    with connected(view, view.primary(), seconds=LOGIN_SECONDS + PATIENCE_SECONDS) as connection:
         connection.execute(f"drop database if exists {name} with (force)".encode())
 
 

@@ -56,8 +56,6 @@ POSTGRES: dict[str, str | int] = {
     "unix_socket_directories": "",
     "dynamic_shared_memory_type": "mmap",  # in the data directory, so that a killed server leaves nothing behind
     "password_encryption": "scram-sha-256",
-    # `drop database` waits for every unfinished login, such as that of a client that gave up. The default is 60 s.
-    "authentication_timeout": "10s",
     "max_connections": 60,
     "max_locks_per_transaction": 16,
     "shared_buffers": "32MB",

@@ -58,6 +58,7 @@ def test_inserts_updates_and_deletes_reach_every_region_and_close_leaves_nothing
         db[US]
 
 
+@pytest.mark.slow
 def test_a_client_that_gave_up_during_its_login_does_not_make_close_fail(cluster, db):
     address = db.conninfo(US)
     startup = b"\0\3\0\0user\0pghc\0database\0pghc\0\0"  # protocol 3.0
