@@ -156,7 +156,7 @@ def stop(connection: Connection, name: str) -> None:
     connection.execute(sql.SQL("alter subscription {} disable").format(sql.Identifier(name)))
     workers = f"""select count(pg_terminate_backend(pid)) from pg_stat_subscription w
                   join {SUBSCRIPTIONS} s on s.oid = w.subid where s.subname = %s and pid is not null"""
-    _until_none(connection, workers, name)
+    _until_none(connection, workers, name, f"the replication of {name}")
 
 
 # One primary
@@ -229,13 +229,25 @@ def _unsubscribe(view: View, name: str) -> None:
 def _drop_slots(view: View, name: str) -> None:
     slots = "from pg_replication_slots where database = %s"
     with connected(view, view.primary()) as connection:
-        _until_none(connection, f"select count(pg_terminate_backend(active_pid)) {slots} and active", name)
+        senders = f"select count(pg_terminate_backend(active_pid)) {slots} and active"
+        _until_none(connection, senders, name, f"the replication of {name}")
         connection.execute(f"select pg_drop_replication_slot(slot_name) {slots}".encode(), [name])
 
 
+def _end_abandoned_logins(view: View) -> None:
+    """Wait for the logins under way, and end each that takes over 5 s, after which the lab's clients give up."""
+    unfinished = """select count(case when now() - backend_start > '5 s' then pg_terminate_backend(pid) else true end)
+                    from pg_stat_activity where state = 'starting' and backend_start < %s::timestamptz
+                    and backend_type in ('client backend', 'walsender')"""
+    with connected(view, view.primary()) as connection:
+        _until_none(connection, unfinished, value(connection, "select now()::text"), f"a login to {view.primary()}")
+
+
 def _drop_database(view: View, name: str) -> None:
+    """`drop database` waits for every unfinished login, and meanwhile locks the database."""
     _drop_slots(view, name)
-    # `drop database` waits for every unfinished login, such as that of a client that gave up
+    _end_abandoned_logins(view)
+    # A client may still abandon a login that begins now
     with connected(view, view.primary(), seconds=LOGIN_SECONDS + PATIENCE_SECONDS) as connection:
         connection.execute(f"drop database if exists {name} with (force)".encode())
 
@@ -270,11 +282,11 @@ def _delete_tree(client: KazooClient, root: str) -> None:
             batch.commit_async().get(timeout=PATIENCE_SECONDS)
 
 
-def _until_none(connection: Connection, count: str, name: str) -> None:
+def _until_none(connection: Connection, count: str, parameter: str, what: str) -> None:
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while value(connection, count, name):
+    while value(connection, count, parameter):
         if time.monotonic() > deadline:
-            raise ClusterError(f"the replication of {name} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")
+            raise ClusterError(f"{what} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")
         time.sleep(0.02)  # there is no notification of a process's end
 
 

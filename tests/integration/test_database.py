@@ -3,6 +3,7 @@
 import socket
 import subprocess
 import sys
+import time
 from contextlib import ExitStack
 
 import psycopg
@@ -58,14 +59,15 @@ def test_inserts_updates_and_deletes_reach_every_region_and_close_leaves_nothing
         db[US]
 
 
-@pytest.mark.slow
-def test_a_client_that_gave_up_during_its_login_does_not_make_close_fail(cluster, db):
+def test_a_client_that_gave_up_during_its_login_does_not_hold_up_close(cluster, db):
     address = db.conninfo(US)
     startup = b"\0\3\0\0user\0pghc\0database\0pghc\0\0"  # protocol 3.0
     with socket.create_connection((address["host"], address["port"]), timeout=10) as client:
         client.sendall((len(startup) + 4).to_bytes(4) + startup)
         assert client.recv(1) == b"R"  # the server asks for the password
+        began = time.monotonic()
         db.close()
+        assert time.monotonic() - began < 40  # Postgres alone ends such a login after 60 s
     assert traces(cluster) == set()
 
 
