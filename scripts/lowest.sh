@@ -11,4 +11,4 @@ export UV_DEFAULT_INDEX
 "${pip[@]}" --python "$venv/bin/python" install --quiet uv
 "$venv/bin/uv" pip install --quiet --python "$venv/bin/python" --resolution lowest-direct \
   --editable '.[lab,servers]' 'pytest>=9' 'pytest-timeout>=2.4' 'testbook>=0.4.2'
-exec "$venv/bin/python" -m pytest tests/released -m "not slow"
+exec "$venv/bin/python" -m pytest tests/released -m "not slow and not kind"
