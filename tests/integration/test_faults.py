@@ -8,10 +8,11 @@ from itertools import chain
 
 import psycopg
 import pytest
-from clusters import leader
+from clusters import begun, leader
 from waiting import Stalls, until
 
 from pghc.cluster import State
+from pghc.cluster.connections import connected, value
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import BadInput
 from pghc.faults.injection import Faults
@@ -118,6 +119,19 @@ def test_a_slow_link_slows_one_direction(cluster: Embedded) -> None:
         back = cluster.topology.delay_ms("eu-west", "us-east")
         assert query(cluster, "us-east", "eu-west-primary", PATIENCE) >= (400 + back) / 1000 * 0.99
     assert query(cluster, "us-east", "eu-west-primary", PATIENCE) >= usual / 1000 * 0.99
+
+
+@pytest.mark.slow
+def test_replication_logs_in_again_over_a_link_that_takes_six_seconds(cluster: Embedded) -> None:
+    receiver = "select max(pid) from pg_stat_subscription where subname = 'from_us_east' and received_lsn is not null"
+    faults = Faults(cluster)
+    with connected(begun(cluster)["ap-south"], "ap-south-primary") as primary:
+        until("ap-south receives", lambda: value(primary, receiver))
+        before = value(primary, receiver)
+        with faults.slow("us-east", "ap-south", 6000):
+            with faults.reset("us-east", "ap-south"):
+                until("the connection has broken", lambda: value(primary, receiver) != before)
+            until("ap-south receives again", lambda: value(primary, receiver), 3 * PATIENCE)
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ import json
 import os
 import socket
 import subprocess
+import sys
 import tarfile
 import threading
 from collections.abc import Iterator
@@ -97,11 +98,18 @@ def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Channel
 
 def installers() -> list[psutil.Process]:
     found = []
-    for child in psutil.Process().children():
+    for child in psutil.Process().children(recursive=True):
         with suppress(psutil.Error):
             if "pghc.cluster.conda_installer" in child.cmdline():
                 found.append(child)
     return found
+
+
+def has_ended(process: psutil.Process) -> bool:
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
 
 
 def test_a_program_is_fetched_once_knows_its_place_and_is_open_to_all_users(channel: Channel) -> None:
@@ -143,6 +151,23 @@ def test_ctrl_c_leaves_no_process_and_no_folder_and_the_next_try_succeeds(channe
     assert not conda.folder("Where", ["where"]).exists()
     channel.delivers.set()
     assert (conda.install("Where", ["where"], print) / "where").exists()
+
+
+def test_the_installer_ends_when_its_parent_is_killed(channel: Channel) -> None:
+    program = f"""
+from pathlib import Path
+from pghc.cluster import conda, surroundings
+surroundings.cache = lambda: Path({str(surroundings.cache())!r})
+conda.install("Where", ["where"], print)
+"""
+    channel.delivers.clear()
+    with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.DEVNULL) as parent:
+        try:
+            until("the download has begun", lambda: channel.downloads > 0)
+            [installer] = installers()
+        finally:
+            parent.kill()
+    until("the installer has ended", lambda: has_ended(installer), 30)
 
 
 def test_nothing_that_a_killed_installation_has_left_gets_into_the_next(channel: Channel) -> None:
