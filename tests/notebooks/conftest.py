@@ -7,16 +7,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from clusters import unfork
-from lessons_run import Lesson, path_of
-from testbook import testbook
+from lessons_run import Lesson, in_kernel, path_of
 from testbook.client import TestbookNotebookClient
 
 from pghc.cluster import Backend
-from pghc.cluster.local.embedded import Embedded
 
-#: Seconds: for a cell, of which the longest take a minute on a quiet machine; for a lesson and the first test of it.
-CELL_SECONDS, LESSON_SECONDS = 300, 900
+#: For a lesson and the first test of it.
+LESSON_SECONDS = 900
 
 #: Lessons that also run on Kubernetes, besides the one about it (tests/kind/test_lessons.py).
 ON_KIND = {"01-causality", "02-chain", "03-consensus", "04-total-order"}
@@ -58,17 +55,5 @@ def opened(request: pytest.FixtureRequest, where: str) -> Iterator[TestbookNoteb
     if not backend.status().healthy:
         backend.up()
     workplace = request.getfixturevalue("tmp_path_factory").mktemp(name)  # a lesson may write a file
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PGHC_BACKEND", where)
-        if isinstance(backend, Embedded):
-            patch.setenv("PGHC_DIR", str(backend.directory))
-        options = {
-            "resources": {"metadata": {"path": str(workplace)}},
-            "startup_timeout": CELL_SECONDS,
-            "timeout": CELL_SECONDS,
-            # What a cell shows may come later than the word that it has ended; by default it is lost after 4 s
-            "iopub_timeout": CELL_SECONDS,
-        }
-        with testbook(path_of(name), execute=False, **options) as client:
-            yield client
-    unfork(backend)
+    with in_kernel(path_of(name), workplace, backend) as client:
+        yield client

@@ -3,18 +3,48 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import pytest
+from clusters import unfork
+from testbook import testbook
 from testbook.client import TestbookNotebookClient
 
+from pghc.cluster import Backend
+from pghc.cluster.local.embedded import Embedded
+
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
+
+#: The longest cells take a minute on a quiet machine.
+CELL_SECONDS = 300
 
 
 def path_of(name: str) -> Path:
     """The file of a lesson such as "02-chain"."""
     [path] = NOTEBOOKS.glob(f"*/{name}.ipynb")
     return path
+
+
+@contextmanager
+def in_kernel(notebook: Path, directory: Path, backend: Backend) -> Iterator[TestbookNotebookClient]:
+    """The notebook with a new kernel, which works in ``directory`` and uses ``backend``. No cell has run yet."""
+    options = {
+        "resources": {"metadata": {"path": str(directory)}},
+        "startup_timeout": CELL_SECONDS,
+        "timeout": CELL_SECONDS,
+        # What a cell shows may come later than the word that it has ended; by default it is lost after 4 s
+        "iopub_timeout": CELL_SECONDS,
+    }
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PGHC_BACKEND", backend.name)
+        if isinstance(backend, Embedded):
+            patch.setenv("PGHC_DIR", str(backend.directory))
+        with testbook(notebook, execute=False, **options) as client:
+            yield client
+    unfork(backend)
 
 
 class Lesson:

@@ -9,9 +9,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from clusters import unfork
+from lessons_run import in_kernel
 from release import RELEASES, ROOT
-from testbook import testbook
 
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.local.embedded import Embedded
@@ -21,7 +20,6 @@ ON_KIND = ("15", "16")
 #: Of an older release, CI runs only these lessons. The newest release has a later version of each of the others.
 CORE = ("03", "04", "05", "06")
 PARTS = 5
-CELL_SECONDS = 300
 MARKS = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
@@ -46,19 +44,8 @@ def check_after_running(name: str, tree: Path, cluster: Embedded | Kind) -> str:
     """Run this lesson of the release in ``tree``. Returns what its check then says about the model solution."""
     cluster.up()
     notebooks = tree / "notebooks"
-    options = {
-        "resources": {"metadata": {"path": str(notebooks)}},
-        "startup_timeout": CELL_SECONDS,
-        "timeout": CELL_SECONDS,
-        "iopub_timeout": CELL_SECONDS,
-    }
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PGHC_BACKEND", cluster.name)
-        if isinstance(cluster, Embedded):
-            patch.setenv("PGHC_DIR", str(cluster.directory))
-        with testbook(notebooks / f"{name}.ipynb", execute=False, **options) as lesson:
-            lesson.execute()  # fails at the first cell that does
-            lesson.inject((notebooks / f"solutions/{name[:2]}.py").read_text(), pop=True)
-            check = lesson.execute_cell("check")
-    unfork(cluster)
+    with in_kernel(notebooks / f"{name}.ipynb", notebooks, cluster) as lesson:
+        lesson.execute()  # fails at the first cell that does
+        lesson.inject((notebooks / f"solutions/{name[:2]}.py").read_text(), pop=True)
+        check = lesson.execute_cell("check")
     return str(check.outputs)
