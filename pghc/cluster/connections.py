@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -14,7 +15,7 @@ from pghc.plumbing.connections import BoundedConnection, libpq_options
 from pghc.plumbing.zookeeper import LOST, Client, connect
 from pghc.topology import View
 
-__all__ = ["OTHER_SCHEMA", "PATIENCE_SECONDS", "Connection", "connected", "value", "zookeeper"]
+__all__ = ["OTHER_SCHEMA", "PATIENCE_SECONDS", "Connection", "connected", "until_none", "value", "zookeeper"]
 
 Connection = psycopg.Connection[Any]
 
@@ -41,11 +42,11 @@ def zookeeper(view: View) -> Iterator[Client]:
 
 
 @contextmanager
-def connected(view: View, node: str, seconds: float = PATIENCE_SECONDS) -> Iterator[Connection]:
+def connected(view: View, node: str) -> Iterator[Connection]:
     """A superuser's connection. Every error inside the block becomes a `ClusterError` that names the node."""
     try:
         with BoundedConnection.connect(**libpq_options(view.conninfo(node, admin=True)), autocommit=True) as connection:
-            connection.seconds = seconds
+            connection.seconds = PATIENCE_SECONDS
             yield connection
     except psycopg.Error as error:
         why = " ".join(str(error).split()) or type(error).__name__
@@ -58,3 +59,12 @@ def connected(view: View, node: str, seconds: float = PATIENCE_SECONDS) -> Itera
 def value(connection: Connection, query: str, *parameters: Any) -> Any:
     row = connection.execute(query.encode(), parameters or None).fetchone()
     return row and row[0]
+
+
+def until_none(connection: Connection, count: str, parameter: str, what: str) -> None:
+    """Repeat the query ``count`` until it finds no process of ``what``. Raises `ClusterError`."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while value(connection, count, parameter):
+        if time.monotonic() > deadline:
+            raise ClusterError(f"{what} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")
+        time.sleep(0.02)  # there is no notification of a process's end

@@ -13,7 +13,7 @@ import socket
 import time
 import zlib
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from typing import TypeVar
@@ -25,10 +25,10 @@ from kazoo.exceptions import NoNodeError
 from psycopg import sql
 
 from pghc import core
-from pghc.cluster import settings
-from pghc.cluster.connections import PATIENCE_SECONDS, Connection, connected, value, zookeeper
+from pghc.cluster import logins, settings
+from pghc.cluster.connections import PATIENCE_SECONDS, Connection, connected, until_none, value, zookeeper
 from pghc.cluster.mesh import SUBSCRIPTIONS, drop_subscription
-from pghc.errors import BadInput, ClusterError
+from pghc.errors import BadInput, ClusterError, Unavailable
 from pghc.topology import View
 
 __all__ = [
@@ -48,9 +48,6 @@ __all__ = [
 T = TypeVar("T")
 
 NAME = re.compile(r"pghc_own_(?P<machine>[0-9a-f]{8})_(?P<pid>[0-9]+)_[0-9a-f]{6}")
-
-#: Postgres's default for `authentication_timeout`. With less, replication cannot log in over a very slow link.
-LOGIN_SECONDS = 60.0
 
 #: The databases that this process uses now.
 _in_use: set[str] = set()
@@ -97,7 +94,7 @@ def create(views: Sequence[View], schema: str) -> str:
         _in_parallel(lambda view: _publish(view, name, schema), views)
         _in_parallel(lambda view: _subscribe(view, name), views)
     except BaseException:
-        with suppress(ClusterError):  # the next use drops the rest
+        with suppress(ClusterError, Unavailable):  # the next use drops the rest
             drop(views, name)
         raise
     return name
@@ -128,7 +125,11 @@ def drop(views: Sequence[View], name: str) -> None:
     """Drop the database on every primary, and its numbers. Idempotent. Raises `ClusterError`, `Unavailable`."""
     _in_use.discard(name)
     _in_parallel(lambda view: _unsubscribe(view, name), views)
-    _forget_numbers(views[0], name)
+    try:
+        _forget_numbers(views[0], name)  # first, because only the database's name leads a later process to them
+    except Unavailable as error:
+        what = f"{name} no longer replicates, but is not dropped: {views[0].region} reaches no quorum of ZooKeeper"
+        raise Unavailable(what, "End the fault (see `pghc status`), and try again.") from error
     _in_parallel(lambda view: _drop_database(view, name), views)
 
 
@@ -156,7 +157,7 @@ def stop(connection: Connection, name: str) -> None:
     connection.execute(sql.SQL("alter subscription {} disable").format(sql.Identifier(name)))
     workers = f"""select count(pg_terminate_backend(pid)) from pg_stat_subscription w
                   join {SUBSCRIPTIONS} s on s.oid = w.subid where s.subname = %s and pid is not null"""
-    _until_none(connection, workers, name, f"the replication of {name}")
+    until_none(connection, workers, name, f"the replication of {name}")
 
 
 # One primary
@@ -230,26 +231,21 @@ def _drop_slots(view: View, name: str) -> None:
     slots = "from pg_replication_slots where database = %s"
     with connected(view, view.primary()) as connection:
         senders = f"select count(pg_terminate_backend(active_pid)) {slots} and active"
-        _until_none(connection, senders, name, f"the replication of {name}")
+        until_none(connection, senders, name, f"the replication of {name}")
         connection.execute(f"select pg_drop_replication_slot(slot_name) {slots}".encode(), [name])
 
 
-def _end_abandoned_logins(view: View) -> None:
-    """Wait for the logins under way, and end each that takes over 5 s, after which the lab's clients give up."""
-    unfinished = """select count(case when now() - backend_start > '5 s' then pg_terminate_backend(pid) else true end)
-                    from pg_stat_activity where state = 'starting' and backend_start < %s::timestamptz
-                    and backend_type in ('client backend', 'walsender')"""
-    with connected(view, view.primary()) as connection:
-        _until_none(connection, unfinished, value(connection, "select now()::text"), f"a login to {view.primary()}")
-
-
 def _drop_database(view: View, name: str) -> None:
-    """`drop database` waits for every unfinished login, and meanwhile locks the database."""
+    """`drop database` waits for every unfinished login: on the primary, and again on each replica that replays it."""
     _drop_slots(view, name)
-    _end_abandoned_logins(view)
-    # A client may still abandon a login that begins now
-    with connected(view, view.primary(), seconds=LOGIN_SECONDS + PATIENCE_SECONDS) as connection:
-        connection.execute(f"drop database if exists {name} with (force)".encode())
+    with connected(view, view.primary()) as connection, ThreadPoolExecutor(1) as pool:
+        dropping = pool.submit(connection.execute, f"drop database if exists {name} with (force)".encode())
+        while wait([dropping], timeout=1).not_done:
+            logins.end_abandoned(view, view.primary())
+        dropping.result()
+    for node in view.topology.region(view.region).databases:
+        if node != view.primary():
+            logins.end_abandoned(view, node)
 
 
 def _forget_numbers(view: View, name: str) -> None:
@@ -280,14 +276,6 @@ def _delete_tree(client: KazooClient, root: str) -> None:
             for _ in range(min(len(paths), 100)):
                 batch.delete(paths.pop())
             batch.commit_async().get(timeout=PATIENCE_SECONDS)
-
-
-def _until_none(connection: Connection, count: str, parameter: str, what: str) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while value(connection, count, parameter):
-        if time.monotonic() > deadline:
-            raise ClusterError(f"{what} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")
-        time.sleep(0.02)  # there is no notification of a process's end
 
 
 def _is_leftover(name: str) -> bool:

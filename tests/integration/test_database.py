@@ -4,15 +4,18 @@ import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 
 import psycopg
 import pytest
 from clusters import begun
+from waiting import until
 
 from pghc import Lab
 from pghc.cluster import databases
-from pghc.errors import BadInput, ClusterError
+from pghc.cluster.connections import connected, value
+from pghc.errors import BadInput, ClusterError, Unavailable
 from pghc.faults.injection import Faults
 from pghc.lab.database import Database, Difference
 
@@ -59,15 +62,59 @@ def test_inserts_updates_and_deletes_reach_every_region_and_close_leaves_nothing
         db[US]
 
 
-def test_a_client_that_gave_up_during_its_login_does_not_hold_up_close(cluster, db):
-    address = db.conninfo(US)
+@contextmanager
+def unfinished_login(address):
     startup = b"\0\3\0\0user\0pghc\0database\0pghc\0\0"  # protocol 3.0
     with socket.create_connection((address["host"], address["port"]), timeout=10) as client:
         client.sendall((len(startup) + 4).to_bytes(4) + startup)
         assert client.recv(1) == b"R"  # the server asks for the password
+        yield
+
+
+def test_an_abandoned_login_gets_five_seconds_and_then_close_ends_it_but_no_session(cluster, db):
+    with connected(cluster.view(US), f"{US}-primary") as session:
         began = time.monotonic()
+        with unfinished_login(db.conninfo(US)):
+            db.close()
+        assert 5 < time.monotonic() - began < 50  # Postgres alone ends such a login after 60 s
+        assert value(session, "select true")
+    assert traces(cluster) == set()
+
+
+def test_a_login_that_is_abandoned_during_close_does_not_hold_it_up(cluster, db):
+    address = db.conninfo(US)
+    with ThreadPoolExecutor(1) as pool, unfinished_login(address):
+        closing = pool.submit(db.close)
+        time.sleep(2)  # close() now waits for the first login
+        with unfinished_login(address):
+            closing.result(timeout=50)
+    assert traces(cluster) == set()
+
+
+def test_an_abandoned_login_does_not_stall_the_replica_that_replays_the_drop(cluster, db):
+    replica = f"{US}-replica-1"
+    has_it = "select count(*) from pg_database where datname = %s"
+    with connected(cluster.view(US), replica) as session:
+        until("the replica has the database", lambda: value(session, has_it, db.name))
+        with unfinished_login(db.conninfo(replica)):
+            db.close()
+            until("the replica has dropped it", lambda: not value(session, has_it, db.name), 30)
+
+
+def test_a_replica_that_is_down_does_not_make_close_fail(cluster, db):
+    with Faults(cluster).kill(f"{US}-replica-1"):
         db.close()
-        assert time.monotonic() - began < 40  # Postgres alone ends such a login after 60 s
+    assert traces(cluster) == set()
+
+
+@pytest.mark.slow
+def test_without_a_quorum_close_says_what_is_left_and_another_call_drops_it(cluster, db):
+    faults = Faults(cluster)
+    left = "no longer replicates, but is not dropped: us-east reaches no quorum"
+    with faults.kill(f"{EU}-zookeeper"), faults.kill(f"{AP}-zookeeper"), pytest.raises(Unavailable, match=left):
+        db.close()
+    cluster.up()
+    db.close()
     assert traces(cluster) == set()
 
 
