@@ -123,14 +123,18 @@ def change(views: Sequence[View], name: str, statements: str) -> None:
 
 def drop(views: Sequence[View], name: str) -> None:
     """Drop the database on every primary, and its numbers. Idempotent. Raises `ClusterError`, `Unavailable`."""
-    _in_use.discard(name)
-    _in_parallel(lambda view: _unsubscribe(view, name), views)
     try:
+        _in_parallel(lambda view: _unsubscribe(view, name), views)
         _forget_numbers(views[0], name)  # first, because only the database's name leads a later process to them
+        _in_parallel(lambda view: _drop_database(view, name), views)
     except Unavailable as error:
         what = f"{name} no longer replicates, but is not dropped: {views[0].region} reaches no quorum of ZooKeeper"
         raise Unavailable(what, "End the fault (see `pghc status`), and try again.") from error
-    _in_parallel(lambda view: _drop_database(view, name), views)
+    except ClusterError as error:
+        what = f"{name} may no longer replicate, but is not dropped everywhere: {error.what}"
+        raise ClusterError(what, error.remedy, node=error.node) from error
+    finally:
+        _in_use.discard(name)  # earlier, another thread would take it for a leftover and drop it, too
 
 
 def detach_all(views: Sequence[View], region: str) -> None:

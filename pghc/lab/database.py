@@ -30,7 +30,7 @@ from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.lab import tracing
 from pghc.lab.writes import Message
-from pghc.plumbing.connections import libpq_options
+from pghc.plumbing.connections import closing_on_failure, libpq_options
 from pghc.plumbing.zookeeper import connect as connect_to_zookeeper
 from pghc.plumbing.zookeeper import create_if_missing
 from pghc.topology import Pair, View
@@ -88,7 +88,8 @@ class Database:
 
     def connect(self, where: str, *, client_in: str | None = None) -> Connection:
         """A new connection in autocommit, which you close. ``client_in``: see `conninfo`."""
-        return psycopg.connect(**self.conninfo(where, client_in=client_in), autocommit=True)
+        with closing_on_failure():
+            return psycopg.connect(**self.conninfo(where, client_in=client_in), autocommit=True)
 
     def conninfo(self, where: str, *, client_in: str | None = None) -> dict[str, Any]:
         """The arguments of ``psycopg.connect`` for a region's primary or for a server.

@@ -5,7 +5,8 @@ from __future__ import annotations
 import select
 import time
 import traceback
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, Self
 
 import psycopg
@@ -13,7 +14,7 @@ from psycopg import errors as pg
 from psycopg import pq
 from psycopg.rows import TupleRow
 
-__all__ = ["BoundedConnection", "libpq_options", "one_line"]
+__all__ = ["BoundedConnection", "closing_on_failure", "libpq_options", "one_line"]
 
 #: Options that have an environment variable, but no default that libpq would accept as a value.
 _NEUTRAL = {"sslcertmode": "disable", "min_protocol_version": "3.0", "max_protocol_version": "3.0"}
@@ -30,6 +31,20 @@ def libpq_options(conninfo: Mapping[str, str | int]) -> dict[str, Any]:
     return {name: _NEUTRAL.get(name, (value or b"").decode()) for name, value in options.items()} | dict(conninfo)
 
 
+@contextmanager
+def closing_on_failure() -> Iterator[None]:
+    """Close the socket at once if psycopg fails to connect inside the block.
+
+    The exception's frames would keep it open until the next garbage collection. A server that was only paused
+    keeps one of its places for each open socket, for a minute.
+    """
+    try:
+        yield
+    except psycopg.Error as error:
+        traceback.clear_frames(error.__traceback__)
+        raise
+
+
 class BoundedConnection(psycopg.Connection[TupleRow]):
     """A connection whose every wait ends after ``seconds``; psycopg's own have no end while a server is paused."""
 
@@ -37,16 +52,8 @@ class BoundedConnection(psycopg.Connection[TupleRow]):
 
     @classmethod
     def connect(cls, *arguments: Any, **more: Any) -> Self:
-        """Connect as psycopg does, and close the socket of a failed attempt at once.
-
-        The exception's frames would keep it open until the next garbage collection. A server that was only paused
-        keeps one of its places for each open socket, for a minute.
-        """
-        try:
+        with closing_on_failure():
             return super().connect(*arguments, **more)
-        except psycopg.Error as error:
-            traceback.clear_frames(error.__traceback__)
-            raise
 
     def wait(self, gen: Any, interval: float = 0.05, timeout: float | None = None) -> Any:
         if timeout is not None:  # the caller's own limit: only versions of psycopg that have this parameter pass it

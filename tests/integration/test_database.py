@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 
+import psutil
 import psycopg
 import pytest
 from clusters import begun
@@ -92,13 +93,48 @@ def test_a_login_that_is_abandoned_during_close_does_not_hold_it_up(cluster, db)
 
 
 def test_an_abandoned_login_does_not_stall_the_replica_that_replays_the_drop(cluster, db):
-    replica = f"{US}-replica-1"
+    replica = f"{US}-replica-2"
     has_it = "select count(*) from pg_database where datname = %s"
     with connected(cluster.view(US), replica) as session:
         until("the replica has the database", lambda: value(session, has_it, db.name))
         with unfinished_login(db.conninfo(replica)):
             db.close()
             until("the replica has dropped it", lambda: not value(session, has_it, db.name), 30)
+
+
+def test_a_failed_connection_leaves_no_login_open_while_its_error_is_kept(cluster, db):
+    replica = f"{US}-replica-1"
+    port = db.conninfo(replica)["port"]
+
+    def sockets():
+        return {each.laddr for each in psutil.Process().net_connections() if each.raddr and each.raddr.port == port}
+
+    with Faults(cluster).pause(replica):
+        before = sockets()
+        with pytest.raises(psycopg.OperationalError) as kept:
+            db.connect(replica)
+        assert sockets() <= before, kept
+
+
+def test_a_database_can_be_created_while_another_closes(cluster, db):
+    with ThreadPoolExecutor(1) as pool, unfinished_login(db.conninfo(US)):
+        closing = pool.submit(db.close)
+        time.sleep(1)  # close() now waits for the login
+        with Database(cluster):
+            closing.result(timeout=50)
+    assert traces(cluster) == set()
+
+
+def test_a_drop_that_one_primary_refuses_is_reported_and_another_call_completes_it(cluster, db):
+    with connected(cluster.view(EU), f"{EU}-primary") as admin:
+        admin.execute(f"alter database {db.name} is_template true")
+        try:
+            with pytest.raises(ClusterError, match="not dropped everywhere: eu-west-primary: cannot drop a template"):
+                db.close()
+        finally:
+            admin.execute(f"alter database {db.name} is_template false")
+    db.close()
+    assert traces(cluster) == set()
 
 
 def test_a_replica_that_is_down_does_not_make_close_fail(cluster, db):
