@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from typing import Self
 
+import psutil
+
 #: Seconds that a claim of recovery allows: new pods on two busy cores.
 RECOVERY = 240.0
 
@@ -26,6 +28,13 @@ def eventually(condition: Callable[[], bool], seconds: float = 60.0) -> bool:
 def until(what: str, condition: Callable[[], bool], seconds: float = RECOVERY) -> None:
     """The same; without a yes the test fails, and says ``what`` has not come."""
     assert eventually(condition, seconds), what
+
+
+def lives(process: psutil.Process) -> bool:
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:  # a zombie goes at any moment
+        return False
 
 
 class Stalls:

@@ -24,7 +24,7 @@ import psutil
 import psycopg
 import pytest
 from clusters import begun
-from waiting import Stalls, eventually, until
+from waiting import Stalls, eventually, lives, until
 
 from pghc.cluster import NodeStatus, default_directory, probes
 from pghc.cluster.backends import BACKENDS, open_backend
@@ -502,10 +502,6 @@ def said(process: subprocess.Popen[str], word: str) -> None:
 
 def all_ended(processes: list[psutil.Process], seconds: float = 60) -> bool:
     return eventually(lambda: not any(of_each(processes, lives)), seconds)
-
-
-def lives(process: psutil.Process) -> bool:
-    return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
 
 
 @pytest.mark.slow

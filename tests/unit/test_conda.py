@@ -20,7 +20,7 @@ from pathlib import Path
 import psutil
 import pytest
 from rattler import Subdir
-from waiting import until
+from waiting import lives, until
 
 from pghc.cluster import conda, surroundings
 
@@ -105,13 +105,6 @@ def installers() -> list[psutil.Process]:
     return found
 
 
-def has_ended(process: psutil.Process) -> bool:
-    try:
-        return process.status() == psutil.STATUS_ZOMBIE
-    except psutil.NoSuchProcess:
-        return True
-
-
 def test_a_program_is_fetched_once_knows_its_place_and_is_open_to_all_users(channel: Channel) -> None:
     said: list[str] = []
     umask = os.umask(0o077)
@@ -167,7 +160,7 @@ conda.install("Where", ["where"], print)
             [installer] = installers()
         finally:
             parent.kill()
-    until("the installer has ended", lambda: has_ended(installer), 30)
+    until("the installer has ended", lambda: not lives(installer), 30)
 
 
 def test_nothing_that_a_killed_installation_has_left_gets_into_the_next(channel: Channel) -> None:
