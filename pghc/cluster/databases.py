@@ -124,9 +124,12 @@ def change(views: Sequence[View], name: str, statements: str) -> None:
 def drop(views: Sequence[View], name: str) -> None:
     """Drop the database on every primary, and its numbers. Idempotent. Raises `ClusterError`, `Unavailable`."""
     try:
-        _in_parallel(lambda view: _unsubscribe(view, name), views)
-        _forget_numbers(views[0], name)  # first, because only the database's name leads a later process to them
-        _in_parallel(lambda view: _drop_database(view, name), views)
+        with connected(views[0], views[0].primary()) as turn:
+            # Several threads or programs may find the same leftover
+            turn.execute("select pg_advisory_lock(hashtextextended(%s, 0))", [name])
+            _in_parallel(lambda view: _unsubscribe(view, name), views)
+            _forget_numbers(views[0], name)  # first, because only the database's name leads a later process to them
+            _in_parallel(lambda view: _drop_database(view, name), views)
     except Unavailable as error:
         what = f"{name} no longer replicates, but is not dropped: {views[0].region} reaches no quorum of ZooKeeper"
         raise Unavailable(what, "End the fault (see `pghc status`), and try again.") from error

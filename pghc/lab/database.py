@@ -88,8 +88,7 @@ class Database:
 
     def connect(self, where: str, *, client_in: str | None = None) -> Connection:
         """A new connection in autocommit, which you close. ``client_in``: see `conninfo`."""
-        with closing_on_failure():
-            return psycopg.connect(**self.conninfo(where, client_in=client_in), autocommit=True)
+        return _connect(**self.conninfo(where, client_in=client_in), autocommit=True)
 
     def conninfo(self, where: str, *, client_in: str | None = None) -> dict[str, Any]:
         """The arguments of ``psycopg.connect`` for a region's primary or for a server.
@@ -132,7 +131,7 @@ class Database:
             self._resources.callback(zookeeper.end)
             self._sequencers[region] = Sequencer(zookeeper, databases.order_path(self.name))
         addresses = {name: self.conninfo(name, client_in=region) for name in self.regions}
-        return Writer(self._sequencers[region], region, lambda name: psycopg.connect(**addresses[name]), **limits)
+        return Writer(self._sequencers[region], region, lambda name: _connect(**addresses[name]), **limits)
 
     def alter(self, statements: str) -> None:
         """Run DDL on every primary, because Postgres does not replicate it. New tables replicate from now on."""
@@ -276,3 +275,8 @@ def _rows(connection: Connection) -> list[tuple[tuple[str, str], dict[str, Any]]
                 found = cursor.execute(f"select row(t.*)::text, to_jsonb(t.*) from only {table} t".encode()).fetchall()
             rows += [((table, text), row) for text, row in found]
     return rows
+
+
+def _connect(**arguments: Any) -> Connection:
+    with closing_on_failure():
+        return psycopg.connect(**arguments)

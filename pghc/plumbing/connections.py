@@ -40,7 +40,7 @@ def closing_on_failure() -> Iterator[None]:
     """
     try:
         yield
-    except psycopg.Error as error:
+    except BaseException as error:  # also Ctrl-C
         traceback.clear_frames(error.__traceback__)
         raise
 

@@ -125,6 +125,13 @@ def test_a_database_can_be_created_while_another_closes(cluster, db):
     assert traces(cluster) == set()
 
 
+def test_several_that_drop_the_same_database_at_once_all_succeed(cluster, db):
+    views = [cluster.view(region) for region in db.regions]
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(databases.drop, [views] * 3, [db.name] * 3))
+    assert traces(cluster) == set()
+
+
 def test_a_drop_that_one_primary_refuses_is_reported_and_another_call_completes_it(cluster, db):
     with connected(cluster.view(EU), f"{EU}-primary") as admin:
         admin.execute(f"alter database {db.name} is_template true")
