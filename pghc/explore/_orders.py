@@ -63,7 +63,7 @@ class Schedule:
         steps = self.steps()
         own = tuple(step.transaction for step in steps if self.runs(step))
         others = (replace(self, clock=clock) for clock in permutations(range(len(self.homes))) if clock != own)
-        return [each for each in others if len(each.steps()) == len(steps)]
+        return [other for other in others if len(other.steps()) == len(steps)]
 
     def past(self, steps: Collection[Step]) -> list[Step]:
         """These steps, and all that must happen before them."""
@@ -77,9 +77,11 @@ class Schedule:
     @property
     def is_causal(self) -> bool:
         """Every region sees a transaction after all that its home had seen."""
-        return all(
-            set(self.seen_by(each)) <= set(order[: order.index(each)]) for order in self.orders for each in order
-        )
+        for order in self.orders:
+            for position, transaction in enumerate(order):
+                if not set(self.seen_by(transaction)).issubset(order[:position]):
+                    return False
+        return True
 
     @property
     def is_total(self) -> bool:
@@ -104,31 +106,36 @@ def serial(order: Order) -> Schedule:
 @cache
 def in_turn(count: int) -> tuple[Schedule, ...]:
     """All schedules if the first transaction runs in the first region, the second in the second, and so on."""
-    return tuple(schedules(tuple(each % len(REGIONS) for each in range(count))))
+    return tuple(schedules(tuple(transaction % len(REGIONS) for transaction in range(count))))
 
 
 @cache
 def anywhere(count: int) -> tuple[Schedule, ...]:
     """All schedules of all placements, apart from the names of the regions. A single home would be one database."""
-    placements = [
-        homes
-        for homes in product(range(len(REGIONS)), repeat=count)
-        if any(homes) and all(home <= max(homes[:index], default=-1) + 1 for index, home in enumerate(homes))
-    ]
-    return tuple(schedule for homes in reversed(placements) for schedule in schedules(homes))
+    found: list[Schedule] = []
+    for homes in product(reversed(range(len(REGIONS))), repeat=count):
+        used = list(dict.fromkeys(homes))
+        is_renamed = used != list(range(len(used)))  # (2, 0, 2) is (0, 1, 0) with other names for the regions
+        if len(used) > 1 and not is_renamed:
+            found.extend(schedules(homes))
+    return tuple(found)
 
 
 def schedules(homes: tuple[int, ...]) -> Iterator[Schedule]:
     """All schedules of transactions with these homes."""
-    senders = [[each for each, home in enumerate(homes) if home == region] for region in range(len(REGIONS))]
+    sent_by: dict[int, list[int]] = {}
+    for transaction, home in enumerate(homes):
+        sent_by.setdefault(home, []).append(transaction)
     alike: dict[tuple[Order, ...], list[Order]] = {}  # a link keeps the order of its source
     for order in permutations(range(len(homes))):
-        alike.setdefault(tuple(_only(sent, order) for sent in senders), []).append(order)
+        orders_of_sources = tuple(_only(sent, order) for sent in sent_by.values())
+        alike.setdefault(orders_of_sources, []).append(order)
     for choices in alike.values():
         for orders in product(choices, repeat=len(REGIONS)):
-            if len((schedule := Schedule(homes, orders)).steps()) == len(homes) * len(REGIONS):
+            schedule = Schedule(homes, orders)
+            if len(schedule.steps()) == len(homes) * len(REGIONS):
                 yield schedule
 
 
 def _only(transactions: Collection[int], order: Order) -> Order:
-    return tuple(each for each in order if each in transactions)
+    return tuple(transaction for transaction in order if transaction in transactions)

@@ -120,14 +120,19 @@ def contrast(states: Sequence[State], *, briefly: bool = False) -> list[str]:
     """
     if briefly and (versions := _versions_of_one_row(states)):
         columns = _varying(versions)
-        return [_cells([(name, row.cells[name]) for name in columns]) for row in versions]
+        values = []
+        for row in versions:
+            cells = [(name, row.cells[name]) for name in columns]
+            values.append(_cells(cells))
+        return values
     phrases: list[list[str]] = [[] for _ in states]
-    rows = [row for state in states for row, _ in state]
-    for identity, versions in _by_identity(rows).items():
+    for identity, versions in _by_identity(_rows_of(states)).items():
         copies = _copies(states, versions)
         if all(present == copies[0] for present in copies):
             continue
-        existing = [row for present in copies for row in present]
+        existing: list[Row] = []
+        for present in copies:
+            existing.extend(present)
         columns = _varying(existing) if identity.table.key else list(identity.table.columns)
         for present, own_phrases in zip(copies, phrases, strict=True):
             found = [_times(count, _row(row, columns)) for row, count in present.items()]
@@ -142,11 +147,18 @@ def _present_first(phrases: Sequence[str]) -> str:
     return ", but ".join(_some(part, " and ") for part in (present, missing) if part)
 
 
+def _rows_of(states: Sequence[State]) -> list[Row]:
+    rows: list[Row] = []
+    for state in states:
+        rows.extend(row for row, _ in state)
+    return rows
+
+
 def _versions_of_one_row(states: Sequence[State]) -> list[Row]:
     """Each state's version of the only row in which they differ. Empty if that is not how they differ."""
     disputed = frozenset.union(*states) - frozenset.intersection(*states)
     identities = {row.identity for row, _ in disputed}
-    versions = list({row for state in states for row, _ in state if row.identity in identities})
+    versions = list({row for row in _rows_of(states) if row.identity in identities})
     if len(identities) != 1 or not versions[0].table.key:
         return []
     copies = _copies(states, versions)
@@ -192,7 +204,12 @@ def _telling(row: Row) -> list[str]:
 
 
 def _varying(versions: Sequence[Row]) -> list[str]:
-    return [name for name in versions[0].table.columns if len({row.cells[name] for row in versions}) > 1]
+    columns = []
+    for name in versions[0].table.columns:
+        values = {row.cells[name] for row in versions}
+        if len(values) > 1:
+            columns.append(name)
+    return columns
 
 
 def _row(row: Row, columns: Collection[str]) -> str:

@@ -87,7 +87,7 @@ class Guard:
         while last.zk_id < self._taken_before:
             owner = self._sequencer.owner(last.zk_id + 1, self.seconds_left())
             if owner and owner.age < usual_age and self._start.receiving:
-                return  # this is no lag: the entry is on its way
+                return  # the entry is on its way, so this primary does not lag
             is_old = owner is None or owner.age > self._limits.old_age
             if self.waits_in_vain(last, self._limits.patience_when_old if is_old else None):
                 fill(self, last)
@@ -135,7 +135,7 @@ class Guard:
 
     @contextmanager
     def owner_may_be_down(self, entry: Row) -> Iterator[None]:
-        """A fill that fails is no error yet, because the owner's primary may return before the deadline."""
+        """A failed fill is not yet an error, because the owner's primary may return before the deadline."""
         hint = f"check_setup() tells whether {entry.node_id} replicates to and from {self._node_id}"
         try:
             yield

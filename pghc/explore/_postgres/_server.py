@@ -111,7 +111,7 @@ def remove(folder: Path) -> None:
 @contextmanager
 def _folder(uid: int | None) -> Iterator[Path]:
     parent = Path(tempfile.gettempdir()).resolve()
-    is_closed = uid is not None and not all(each.stat().st_mode & 0o001 for each in (parent, *parent.parents))
+    is_closed = uid is not None and not all(path.stat().st_mode & 0o001 for path in (parent, *parent.parents))
     is_unfit = is_closed or len(bytes(parent)) > LONGEST_TEMPORARY or bool(set(str(parent)) & set(',"'))
     folder = Path(tempfile.mkdtemp(prefix=PREFIX, dir="/tmp" if is_unfit else parent))  # noqa: S108 (private)
     with ExitStack() as stack:

@@ -102,9 +102,12 @@ def _cause(conflicts: Sequence[Conflict], operations: Sequence[str]) -> Cause:
     first = conflicts[0]
     subjects = sorted({conflict.subject for conflict in conflicts})
     cases = tuple(dict.fromkeys(conflict.case.transactions for conflict in conflicts))
-    touched = tuple(name for name in operations if any(name in case for case in cases))
+    names_in_cases = set[str]().union(*cases)
+    touched = tuple(name for name in operations if name in names_in_cases)
     shares = _worst_shares(conflicts)
-    found = {column: worst(share.findings[column] for share in shares) for column in COLUMNS}
+    found = {}
+    for column in COLUMNS:
+        found[column] = worst(share.findings[column] for share in shares)
     replications: dict[str, Finding] = {conflict.replication: "safe" for conflict in conflicts}
     for share in shares:
         replications[share.replication] = worst([replications[share.replication], share.findings["marked"]])
@@ -152,7 +155,7 @@ def _is_as_bad(one: _Share, other: _Share) -> bool:
 def _share(conflicts: Sequence[Conflict]) -> _Share:
     """``conflicts``: those of one cause in one case. Other causes of the case still count in its findings."""
     first, case = conflicts[0], conflicts[0].case
-    sightings = [sighting for conflict in conflicts for sighting in conflict.sightings]
+    sightings = _sightings(conflicts)
     found = dict(zip(COLUMNS, findings(case), strict=True))
     if not case.collisions:
         for column, seen in _by_column(case, sightings).items():
@@ -244,4 +247,11 @@ def _is_bookkeeping(conflicts: Sequence[Conflict], touched: Collection[str], ope
 
 
 def _is_time(conflicts: Sequence[Conflict]) -> bool:
-    return any(sighting.blame.how == "time" for conflict in conflicts for sighting in conflict.sightings)
+    return any(sighting.blame.how == "time" for sighting in _sightings(conflicts))
+
+
+def _sightings(conflicts: Sequence[Conflict]) -> list[Sighting]:
+    sightings: list[Sighting] = []
+    for conflict in conflicts:
+        sightings.extend(conflict.sightings)
+    return sightings

@@ -58,7 +58,9 @@ def _of_case(replication: str, case: Case) -> Iterator[Conflict]:
     plain = _by_subject(case.diagnosis.sightings(columns["plain"]))
     marked = _by_subject(case.diagnosis.sightings(columns["marked"]))
     if case.collisions:  # the same transactions with ranges are a case of their own, which has all other causes
-        sightings = [sighting for group in (marked or plain).values() for sighting in group]
+        sightings: list[Sighting] = []
+        for group in (marked or plain).values():
+            sightings.extend(group)
         keys = [sighting for sighting in sightings if sighting.blame.kind == "key"]
         for sequence in case.collisions:
             yield Conflict("sequence", sequence, replication, case, keys or sightings, remains=True)

@@ -199,7 +199,7 @@ class Page:
         if len(replications) > 1:
             delivery = "as marked" if report.ordered else "with plain replication"
             sentences.append(f"The table shows each of them {delivery}.")
-        if any(case.collisions for cases in report.cases.values() for case in cases):
+        if any(case.collisions for case in report.all_cases):
             sentences.append("From their first collision on, sequences had a range per region.")
         if len(report.routing.untested) < len(report.operations):
             sentences.append('"Safe" holds for these rows, these values and this many transactions at once.')
@@ -216,7 +216,10 @@ class Page:
         report = self._report
         routing = report.routing
         lines = ["Plan", *self._placement(routing)]
-        bookkeeping = [column for cause in report.causes if not cause for column in cause.ignore]
+        bookkeeping: list[str] = []
+        for cause in report.causes:
+            if not cause:
+                bookkeeping.extend(cause.ignore)
         relaxed = report.routing_without(bookkeeping) if bookkeeping else routing
         ignoring = f"`{_advice.setting('ignore', bookkeeping)}`"
         if relaxed.groups != routing.groups:
@@ -262,7 +265,8 @@ class Page:
     def _marks(self, routing: Routing) -> Iterator[str]:
         """How the user says that the groups are ordered."""
         report = self._report
-        bound = [name for name in report.operations if any(name in group for group in routing.groups)]
+        grouped = set[str]().union(*routing.groups)
+        bound = [name for name in report.operations if name in grouped]
         if set(bound) <= set(report.ordered):
             return
         if report.is_sql:

@@ -35,7 +35,10 @@ class Report:
     def operations(self) -> list[str]:
         """The names of the operations, in the user's order."""
         cases = sorted(self.surveys[0].cases, key=lambda case: bool(case.collisions))  # a collision is listed first
-        return list(dict.fromkeys(name for case in cases for name in case.transactions))
+        names: list[str] = []
+        for case in cases:
+            names.extend(case.transactions)
+        return list(dict.fromkeys(names))
 
     @property
     def is_sql(self) -> bool:
@@ -62,8 +65,11 @@ class Report:
     def causes(self) -> list[Cause]:
         causes = causes_of(self._conflicts, self.operations)
         # Only the first collision of sequences has a case. All later users of a sequence ran with ranges.
-        drawing = {name for case in self._all_cases if case.ranges or case.collisions for name in case.transactions}
-        users = tuple(name for name in self.operations if name in drawing)
+        with_sequences: set[str] = set()
+        for case in self.all_cases:
+            if case.ranges or case.collisions:
+                with_sequences.update(case.transactions)
+        users = tuple(name for name in self.operations if name in with_sequences)
         return [replace(cause, operations=users) if cause.name.startswith("sequence: ") else cause for cause in causes]
 
     @cached_property
@@ -73,7 +79,10 @@ class Report:
         for survey in reversed(self.surveys):
             for name in dict.fromkeys(warning.name for warning in survey.warnings):
                 by_name[name] = [warning for warning in survey.warnings if warning.name == name]
-        return [warning for same in by_name.values() for warning in same]
+        warnings: list[NamedWarning] = []
+        for of_one_name in by_name.values():
+            warnings.extend(of_one_name)
+        return warnings
 
     @property
     def open_warnings(self) -> list[NamedWarning]:
@@ -81,7 +90,10 @@ class Report:
 
     @property
     def notes(self) -> list[str]:
-        return list(dict.fromkeys(note for survey in self.surveys for note in survey.notes))
+        notes: list[str] = []
+        for survey in self.surveys:
+            notes.extend(survey.notes)
+        return list(dict.fromkeys(notes))
 
     @property
     def orders(self) -> int:
@@ -126,9 +138,9 @@ class Report:
         for conflict in self._conflicts:
             if conflict.entry or (conflict.kind in ("column", "undone") and conflict.subject in columns):
                 waived.append(conflict)
-        routing = routing_of(self._all_cases, waived, self.operations)
+        routing = routing_of(self.all_cases, waived, self.operations)
         uncured = self._uncured()
-        concerned = {name for names in uncured.values() for name in names}
+        concerned = set[str]().union(*uncured.values())
         return replace(
             routing,
             anywhere=tuple(name for name in routing.anywhere if name not in concerned),
@@ -152,8 +164,11 @@ class Report:
         return uncured
 
     @property
-    def _all_cases(self) -> list[Case]:
-        return [case for cases in self.cases.values() for case in cases]
+    def all_cases(self) -> list[Case]:
+        cases: list[Case] = []
+        for of_one_replication in self.cases.values():
+            cases.extend(of_one_replication)
+        return cases
 
     @cached_property
     def _conflicts(self) -> list[Conflict]:

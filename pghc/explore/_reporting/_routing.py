@@ -51,13 +51,17 @@ def routing_of(cases: Iterable[Case], waived: Sequence[Conflict], operations: Se
             if _blamed(diagnosis, groups) - excused:
                 groups = _with_least_order(diagnosis, excused, groups)
                 is_proven = False
-    listed = [tuple(name for name in operations if name in group) for group in groups]
+    listed = [_in_order_of(operations, group) for group in groups]
     bound = untested.union(*groups)
     return Routing(
         anywhere=tuple(name for name in operations if name not in bound),
         groups=tuple(sorted(listed, key=lambda group: operations.index(group[0]))),
-        untested=tuple(name for name in operations if name in untested),
+        untested=_in_order_of(operations, untested),
     )
+
+
+def _in_order_of(operations: Sequence[str], names: Collection[str]) -> tuple[str, ...]:
+    return tuple(name for name in operations if name in names)
 
 
 def _excused(diagnosis: Diagnosis, waived: Sequence[Conflict]) -> set[Subject]:
@@ -71,11 +75,15 @@ def _excused(diagnosis: Diagnosis, waived: Sequence[Conflict]) -> set[Subject]:
 
 
 def _blamed(diagnosis: Diagnosis, groups: Groups) -> set[Subject]:
-    """What goes wrong in this case if each group has an order of its own."""
-    numbered = [[number for number, name in enumerate(diagnosis.names) if name in group] for group in groups]
+    """The causes that remain in this case if each group has an order of its own."""
+    ordered_together = []
+    for group in groups:
+        numbers = [number for number, name in enumerate(diagnosis.names) if name in group]
+        if len(numbers) > 1:
+            ordered_together.append(numbers)
 
     def admits(schedule: Schedule) -> bool:
-        return all(schedule.agrees_on(numbers) for numbers in numbered if len(numbers) > 1)
+        return all(schedule.agrees_on(numbers) for numbers in ordered_together)
 
     return {(blame.kind, blame.subject) for blame, _, _ in diagnosis.sightings(admits)}
 

@@ -70,7 +70,8 @@ class Table:
             if key not in shown:
                 cases = list(row.values())
                 counts["pair" if len(key[0]) == 2 else "triple", _why_not_shown(cases)] += 1
-                untested |= dict.fromkeys(name for case in cases for name in case.untested)
+                for case in cases:
+                    untested |= dict.fromkeys(case.untested)
         start = "... and " if shown else ""
         for (noun, why), count in counts.items():
             verb, pronoun, possessive = ("is", "it", "its") if count == 1 else ("are", "they", "their")

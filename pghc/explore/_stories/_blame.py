@@ -145,9 +145,11 @@ def _spoiled_columns(judge: Judge, verdict: JudgedRun) -> Iterator[Blame]:
 
 def _differing_rows(judge: Judge, verdict: JudgedRun) -> Iterator[Blame]:
     """An update overtakes the insert of its row, so one region skips it."""
-    is_truncated = any(loss.kind == "truncate" for losses in verdict.raw.losses.values() for loss in losses)
+    kinds_of_loss: set[str] = set()
+    for losses in verdict.raw.losses.values():
+        kinds_of_loss.update(loss.kind for loss in losses)
     for table in _differing_tables(judge, verdict):
-        yield _whole_table("row", table, "truncate" if is_truncated else "")
+        yield _whole_table("row", table, "truncate" if "truncate" in kinds_of_loss else "")
 
 
 def _orphans(judge: Judge, verdict: JudgedRun) -> Iterator[Blame]:

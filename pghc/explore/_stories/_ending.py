@@ -144,8 +144,12 @@ class Ending:
         return shown if shown[0] != shown[1] else states
 
     def _with_other_answers(self, runs: Sequence[Run]) -> list[int]:
-        numbers = range(len(self._labels))
-        return [number for number in numbers if len({run.answers.get(number) for run in runs}) > 1]
+        numbers = []
+        for number in range(len(self._labels)):
+            answers = {run.answers.get(number) for run in runs}
+            if len(answers) > 1:
+                numbers.append(number)
+        return numbers
 
     def _answers(self, run: Run, transactions: Sequence[int]) -> list[str]:
         return [f"{self._labels[number]} {_outcome(run.effects[number])}" for number in transactions]

@@ -59,5 +59,8 @@ def _first_misleading(judge: Judge, verdict: JudgedRun, region: int) -> Step | N
 
 def _shows_a_dropped_write(plot: Plot) -> bool:
     """Under last-writer-wins that is the message, so such a plot is better than another of its length."""
-    losses = plot.verdict.run.losses
-    return any(loss.kind != "overwritten" for step in plot.steps for loss in losses.get(step, ()))
+    for step in plot.steps:
+        losses = plot.verdict.run.losses.get(step, ())
+        if any(loss.kind != "overwritten" for loss in losses):
+            return True
+    return False

@@ -110,7 +110,9 @@ class Replay:
 
     def _printing(self) -> Iterator[str]:
         yield "print(db.settle())"
-        written = {table for effect in self.run.effects.values() for table in effect.writes}
+        written: set[str] = set()
+        for effect in self.run.effects.values():
+            written.update(effect.writes)
         if written:
             yield f"for region in {_python([REGIONS[region] for region in self.regions])}:"
         for table in sorted(written):

@@ -136,7 +136,7 @@ class _Steps:
         return "the local row" if loss.rival is None else self._labels[loss.rival]
 
     def _commit_order(self, step: Step) -> str:
-        """Under last-writer-wins, the order of the commits decides. The steps stand in that order."""
+        """Under last-writer-wins, the order of the commits decides. The steps are listed in that order."""
         schedule = self._run.schedule
         running = [other for other in self._plot.steps if schedule.runs(other)]
         is_first = step == running[0] and len(running) > 1

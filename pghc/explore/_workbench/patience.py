@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 #: A branch is watched until it has done nothing for so long.
 WATCH_SECONDS = 0.3
-#: What has not paused by then is a timer.
+#: Activity that has not paused by then comes from a timer.
 LONGEST_WATCH_SECONDS = 3.0
 
 #: For each table, how many statements and commits have used it so far.

@@ -27,7 +27,7 @@ from pghc.cluster.local.processes import _lives
 GRACE_SECONDS = 3.0
 #: A process may start another one while it is being ended.
 _ROUNDS = (signal.SIGTERM, signal.SIGKILL, signal.SIGKILL, signal.SIGKILL)
-#: Of a command's output, a message shows this much. The cause of a crash stands above its stack trace.
+#: Of a command's output, a message shows this much. The cause of a crash is above its stack trace.
 SHOWN_LINES = 50
 SHOWN_BYTES = 8000
 
