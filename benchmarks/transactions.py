@@ -65,6 +65,10 @@ def database(backend: Backend) -> Iterator[Database]:
     with Database(backend) as db, Sequencer(backend.view(db.regions[0])) as session:
         session.client.ensure_path_async(NAME).get(timeout=20)
         session.client.set_async(NAME, db.name.encode()).get(timeout=20)
+        for region in db.regions:  # the first transaction of a primary records its id, once in the life of a chain
+            with db.writer(region).transaction():
+                pass
+        db.settle()
         yield db
 
 
@@ -72,7 +76,8 @@ def verdict(db: Database, acknowledged: int) -> str:
     db.settle()
     if not (found := core.verify(*(db[region] for region in db.regions))):
         return f"invalid: {found.reason}"
-    whole = all(last_entry(db[region]).zk_id >= acknowledged for region in db.regions)
+    expected = len(db.regions) + acknowledged  # `database` has added one entry per region
+    whole = all(last_entry(db[region]).zk_id >= expected for region in db.regions)
     return "valid" if whole else "invalid: acknowledged appends are missing"
 
 
@@ -88,10 +93,11 @@ class Transactions(Base):
         self._resources.callback(zookeeper.stop)
         zookeeper.sync_async(NAME).get(timeout=20)
         self._name = zookeeper.get_async(NAME).get(timeout=20)[0].decode()
-        self._writer = core.Writer(core.Sequencer(zookeeper, order_path(self._name)), view.primary(), self._connect)
+        self._writer = core.Writer(core.Sequencer(zookeeper, order_path(self._name)), view.region, self._connect)
 
-    def _connect(self, node_id: str) -> psycopg.Connection:
-        return psycopg.connect(**libpq_options(self.view.conninfo(node_id) | {"dbname": self._name}))
+    def _connect(self, region: str) -> psycopg.Connection:
+        address = self.view.conninfo(self.view.primary(region))
+        return psycopg.connect(**libpq_options(address | {"dbname": self._name}))
 
     def append(self, request_id: str, timeout: float = 10.0) -> Row:
         try:
