@@ -64,8 +64,8 @@ _TRANSACTION = {
 _CONCURRENTLY = (
     r"(?:create (?:unique )?index|drop index|reindex\b.*?|alter table\b.*\bdetach partition .*?)\s*\b(concurrently)\b"
 )
-#: Postgres runs these only outside a transaction. A new value of an enum cannot be used within the same one.
-_OUTSIDE_TRANSACTION = rf"{_CONCURRENTLY}|vacuum\b|reindex\b.*\b(?:schema|database)\b|alter type\b.*\badd value\b"
+#: Postgres runs these only outside a transaction.
+_OUTSIDE_TRANSACTION = rf"{_CONCURRENTLY}|vacuum\b|reindex\b.*\b(?:schema|database)\b"
 #: These fail or have no effect outside a transaction.
 _INSIDE_TRANSACTION = r"(?:lock|savepoint|declare|set local|set constraints)\b|create\b.*\bon commit (?:drop|delete)"
 

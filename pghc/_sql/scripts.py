@@ -7,6 +7,7 @@ import re
 import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from itertools import takewhile
 from pathlib import Path
 
 from pghc._sql import dumps, rules
@@ -69,16 +70,36 @@ def _applied(section: Section, file: str) -> list[Statement]:
         return []
     if section.has_placeholders:
         _check_placeholders(statements)
-    in_transaction = section.in_transaction
-    if in_transaction is None:  # sqlx would use one, and psql would not
-        in_transaction = bool(_NUMBERED.match(Path(file).name)) and any(map(rules.needs_transaction, statements))
     first_line, last_line = section.line, statements[-1].line
-    if in_transaction and all(map(rules.fits_in_transaction, statements)):
-        statements = [*split("begin", file, first_line), *statements, *split("commit", file, last_line)]
+    if _gets_transaction(section, statements, file):
+        statements = _in_transaction(statements, file, first_line)
     if section.condition:
         question = f"select {section.condition} as pghc_applies \\gset\n\\if :pghc_applies"
         statements = [*split(question, file, first_line), *statements, *split("\\endif", file, last_line)]
     return statements
+
+
+def _gets_transaction(section: Section, statements: list[Statement], file: str) -> bool:
+    needs_one = any(map(rules.needs_transaction, statements))
+    # A new value of an enum cannot be used within the transaction that adds it
+    adds_value = any(rules.matches(r"alter type\b.*\badd value\b", statement) for statement in statements)
+    if section.in_transaction is None:  # sqlx would use one, and psql would not
+        return bool(_NUMBERED.match(Path(file).name)) and needs_one and not adds_value
+    has_own = any(map(rules.transaction_word, statements))
+    return section.in_transaction and (needs_one or has_own or not adds_value)
+
+
+def _in_transaction(statements: list[Statement], file: str, first_line: int) -> list[Statement]:
+    """The statements within their tool's transaction. A migration may leave it with COMMIT, and return with BEGIN."""
+    begin = list(split("begin", file, first_line))
+    commit = list(split("commit", file, statements[-1].line))
+    fitting = list(takewhile(rules.fits_in_transaction, statements))
+    if len(fitting) == len(statements):
+        return begin + statements + commit
+    if rules.transaction_word(statements[len(fitting)]) != "commit":
+        return statements
+    words = [word for word in map(rules.transaction_word, statements) if word]
+    return begin + statements + (commit if words[-1] == "begin" else [])
 
 
 def _statements(text: str, file: str, first_line: int, including: tuple[Path, ...]) -> list[Statement]:

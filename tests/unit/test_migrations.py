@@ -296,3 +296,16 @@ def test_what_the_user_may_not_expect_gives_a_warning(tmp_path, files, warning):
 def test_what_cannot_load_as_its_tool_would_apply_it_is_refused(tmp_path, files, cause):
     with pytest.raises(BadInput, match=cause):
         scripts.read(saved(tmp_path, files))
+
+
+@pytest.mark.parametrize(
+    ("name", "statements"),
+    [
+        ("V1__a.sql", ["set local search_path to shop", "alter type mood add value 'glad'"]),
+        ("V1__a.sql", ["lock book", "commit", "create index concurrently on book (id)", "begin"]),
+        ("V1__a.sql", ["alter type mood add value 'glad'", "commit", "begin", "select 'glad'::mood"]),
+        ("afterMigrate.sql", ["set local search_path to shop"]),
+    ],
+)
+def test_a_script_that_relies_on_its_tools_transaction_gets_it(tmp_path, name, statements):
+    assert sql(saved(tmp_path, {name: ";".join(statements)})) == ["begin", *statements, "commit"]

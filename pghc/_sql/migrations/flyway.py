@@ -8,18 +8,24 @@ from pathlib import Path
 
 from pghc.errors import BadInput
 
-__all__ = ["is_migration", "ordered"]
+__all__ = ["is_migration", "is_script", "ordered"]
 
 #: V is a versioned migration, and B a baseline, which stands for all versions up to its own.
 _VERSIONED = re.compile(r"(?P<prefix>V|B(?=.*__))(?P<version>[0-9]+(?:[._][0-9]+)*)(?:__.*)?\.sql")
 _REPEATABLE = re.compile(r"R__.*\.sql")
 _CALLBACK = re.compile(r"(?P<event>(?:before|after)[A-Z][A-Za-z]*|createSchema)(?:__.*)?\.sql")
+_EVENT = re.compile(r"(?:before|after)(?:Migrate|EachMigrate|Validate|Versioned|Repeatables)")
 
 Version = tuple[int, ...]
 
 
 def is_migration(path: Path) -> bool:
     return bool(_VERSIONED.fullmatch(path.name) or _REPEATABLE.fullmatch(path.name))
+
+
+def is_script(path: Path) -> bool:
+    """Whether it is named like a migration or a callback."""
+    return is_migration(path) or bool(_EVENT.match(path.name) and _CALLBACK.fullmatch(path.name))
 
 
 def ordered(files: list[Path]) -> list[Path]:

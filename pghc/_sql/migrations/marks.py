@@ -59,7 +59,7 @@ def sections(text: str, file: str) -> list[Section]:
         text = text[:header] + with_semicolons(text[header:], re.compile(re.escape(delimiter)))
     directions = _directions(text, file)
     if not directions:
-        return [Section(text, 1, in_transaction, has_placeholders=flyway.is_migration(Path(file)))]
+        return [Section(text, 1, in_transaction, has_placeholders=flyway.is_script(Path(file)))]
     found = []
     for start, end, mark in _forward_parts(text, directions):
         line = text.count("\n", 0, start) + 1
@@ -132,7 +132,7 @@ def _marks(pattern: re.Pattern[str], text: str) -> list[re.Match[str]]:
 def _in_transaction(file: str) -> bool | None:
     """Whether the tool that names its files like this uses a transaction. None if the name does not show a tool."""
     path = Path(file)
-    if flyway.is_migration(path):
+    if flyway.is_script(path):
         return not _is_turned_off("executeInTransaction", path.with_name(f"{path.name}.conf"))
     if path.name == "up.sql":  # Diesel
         return not _is_turned_off("run_in_transaction", path.with_name("metadata.toml"))
