@@ -35,17 +35,17 @@ _COMPRESSED = {
 }
 
 
-def text_of(path: Path) -> str:
+def text_of(path: Path, *, warn: bool = True) -> str:
     """The text of a file, which may be compressed with gzip. Raises `BadInput`."""
     data = _content(path)
-    if not data:
+    if warn and not data:
         warnings.warn(f"{path} is empty. The command that wrote it may have failed.", stacklevel=2)
     if data.startswith((b"PGDMP", b"toc.dat\0")):
         raise archive_error(path)
     for start, method in _COMPRESSED.items():
         if data.startswith(start):
             raise BadInput(f"{path} is compressed with {method}", "Unpack it, or compress it with gzip.")
-    text = _decoded(data, path).removesuffix("\x1a")  # the end-of-file mark of DOS
+    text = _decoded(data, path, warn).removesuffix("\x1a")  # the end-of-file mark of DOS
     if "\n" not in text:
         return text.replace("\r", "\n")
     # In a file with both kinds of line ends, a carriage return may be part of a value
@@ -68,7 +68,7 @@ def _content(path: Path) -> bytes:
     return data
 
 
-def _decoded(data: bytes, path: Path) -> str:
+def _decoded(data: bytes, path: Path, warn: bool) -> str:
     wide = _wide_encoding(data)
     try:
         return data.decode(wide or "utf-8")
@@ -82,7 +82,8 @@ def _decoded(data: bytes, path: Path) -> str:
         # Valid UTF-8 beside the invalid bytes means that the file is damaged, or has two encodings
         if not wide and b"\0" not in data and data.decode(errors="ignore").isascii():
             text = data.decode("cp1252")
-            warnings.warn(f"{path}, line {line} is not UTF-8, so the file is read as Windows-1252.", stacklevel=2)
+            if warn:
+                warnings.warn(f"{path}, line {line} is not UTF-8, so the file is read as Windows-1252.", stacklevel=2)
             return text
     raise BadInput(f"{path}, line {line} is not valid {(wide or 'utf-8').upper()}", "Save the file as UTF-8.")
 

@@ -9,9 +9,10 @@ from pathlib import Path
 
 from pghc._sql.decoding import text_of
 from pghc._sql.migrations.folders import files_to_run
+from pghc._sql.migrations.tools import Migration
 from pghc.errors import BadInput
 
-__all__ = ["Source", "parts", "text_of"]
+__all__ = ["Source", "parts", "runs", "text_of"]
 
 #: SQL as text, the path of a file or of a folder of migrations, or several of these.
 Source = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
@@ -19,17 +20,25 @@ Source = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 
 def parts(source: Source) -> list[str | Path]:
     """The texts and files of ``source``, in the order in which they run. Raises `BadInput`."""
+    found: list[str | Path] = []
+    for run in runs(source):
+        found += [run] if isinstance(run, str) else [migration.path for migration in run]
+    return found
+
+
+def runs(source: Source) -> list[str | list[Migration]]:
+    """Each text of ``source``, and for each path the files that one run of its tool applies. Raises `BadInput`."""
     if isinstance(source, list | tuple):
         found = []
         for item in source:
-            found += parts(item)
+            found += runs(item)
         return found
     if isinstance(source, str) and not _is_path(source):
         return [source]
     if not isinstance(source, str | os.PathLike):
         raise BadInput(f"a script cannot be of type {type(source).__name__}", "Give SQL as text, or a file's path.")
     path = Path(os.path.expanduser(source))  # noqa: PTH111 (that of pathlib raises for an unknown user)
-    return [*files_to_run(path)]
+    return [files_to_run(path)]
 
 
 def _is_path(text: str) -> bool:

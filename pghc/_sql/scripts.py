@@ -11,15 +11,16 @@ from itertools import takewhile
 from pathlib import Path
 
 from pghc._sql import dumps, rules
-from pghc._sql.files import Source, parts, text_of
-from pghc._sql.migrations import marks
+from pghc._sql.files import Source, runs, text_of
+from pghc._sql.migrations import marks, settings
 from pghc._sql.migrations.sections import Section
+from pghc._sql.migrations.tools import Migration, Tool
 from pghc._sql.statements import Statement, place, split
 from pghc.errors import BadInput
 
 __all__ = ["CONNECT", "Script", "Source", "read", "read_text"]
 
-#: Stands between two files, because the settings of one must not reach the next. A dump empties search_path.
+#: Stands between two files, so that the next has only the settings that its tool would leave it.
 _RESET = Statement("", 0, "reset all", "reset all")
 CONNECT = "\\connect"
 _NUMBERED = re.compile(r"[0-9]+_")
@@ -44,8 +45,8 @@ def read(source: Source | Script) -> Script:
         return source
     statements: list[Statement] = []
     is_plain_text = True
-    for part in parts(source):
-        script = read_text(part, "") if isinstance(part, str) else read_text(text_of(part), str(part))
+    for run in runs(source):
+        script = read_text(run, "") if isinstance(run, str) else _read_files(run)
         statements += [_RESET, *script.statements] if statements else script.statements
         is_plain_text = is_plain_text and script.is_plain_text
     return Script(tuple(statements), is_plain_text)
@@ -53,7 +54,27 @@ def read(source: Source | Script) -> Script:
 
 def read_text(text: str, file: str) -> Script:
     """The script in ``text``, which is from ``file``, or from none if that is empty. Raises `BadInput`."""
-    sections = marks.sections(text, file)
+    return _script(marks.sections(text, file), file)
+
+
+def _read_files(migrations: list[Migration]) -> Script:
+    """The script of one run of a tool."""
+    statements: list[Statement] = []
+    latest: list[Statement] = []  # those since the last reset
+    for index, migration in enumerate(migrations):
+        file = str(migration.path)
+        script = read_text(text_of(migration.path), file)
+        inherited = []
+        if statements:
+            # Sqitch starts a new psql for each script
+            statements.append(Statement(file, 1, command=CONNECT) if migration.tool is Tool.SQITCH else _RESET)
+            inherited = settings.inherited(migration, migrations[index - 1], latest)
+        latest = [*inherited, *script.statements]
+        statements += latest
+    return Script(tuple(statements))
+
+
+def _script(sections: list[Section], file: str) -> Script:
     statements: list[Statement] = []
     for section in sections:
         statements += _applied(section, file)

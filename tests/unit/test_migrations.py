@@ -23,7 +23,7 @@ def sql(source):
 
 
 def names(source):
-    return [statement.split("'")[1] for statement in sql(source) if statement not in ("begin", "commit")]
+    return [statement.split("'")[1] for statement in sql(source) if statement not in ("begin", "commit", "")]
 
 
 @pytest.mark.parametrize(
@@ -263,6 +263,13 @@ def test_a_link_to_a_folder_is_followed_but_not_in_a_loop(tmp_path):
         ({"set_up.sql": ";", "tear_down.sql": "'"}, "tear_down.sql is left out"),
         ({"1_create.sql": ";", "1_drop_down.sql": "'"}, "1_drop_down.sql is left out"),
         ({"a.sql": "-- Up\nselect 1;\n-- Down\n'"}, "line 3: the rest is left out"),
+        ({"1_a.up.sql": ";", "2_b.up.txt": ""}, "2_b.up.txt is left out"),
+        ({"1_a.up.sql": ";", "2_b.up.sql.tmpl": ""}, "2_b.up.sql.tmpl is left out"),
+        ({"1_a.up.sql": ";", "sqlite/1_a.up.sql": "'"}, "reads no subfolders"),
+        ({"1_a.sql": "-- migrate:up", "schema.sql": ";"}, "schema.sql is loaded, although dbmate"),
+        ({"1_a.sql": "select 1;\n-- +migrate Up"}, "sql-migrate would skip it"),
+        ({"V1__a.sql": ";", "V1__a.sql.conf": "shouldExecute=${stage}==test"}, "does not evaluate shouldExecute"),
+        ({"pg.plan": "a", "deploy/a.sql": ";", "deploy/b.sql": "'"}, "b.sql is left out, because pg.plan"),
         ({"1.sql": ";", "rows.sql.gz": ""}, "rows.sql.gz is left out"),
         ({"V1__a.sql": ";", "afterClean.sql": ";"}, "afterClean.sql is left out"),
         ({"V1__a.sql": ";", "V2_b.sql": ";"}, "V2_b.sql is loaded, although Flyway"),
@@ -309,3 +316,51 @@ def test_what_cannot_load_as_its_tool_would_apply_it_is_refused(tmp_path, files,
 )
 def test_a_script_that_relies_on_its_tools_transaction_gets_it(tmp_path, name, statements):
     assert sql(saved(tmp_path, {name: ";".join(statements)})) == ["begin", *statements, "commit"]
+
+
+def test_sql_migrate_compares_only_the_first_number(tmp_path):
+    order = ["2_10.sql", "2_9.sql", "10.sql", "indexes.sql"]
+    assert names(saved(tmp_path, {name: f"-- +migrate Up\nselect '{name}'" for name in order})) == order
+
+
+def test_another_file_does_not_change_the_tools_order(tmp_path):
+    order = ["extensions.sql", "20240101120000_a/migration.sql", "20240102_b/migration.sql"]
+    with pytest.warns(UserWarning, match="although Prisma"):
+        assert names(saved(tmp_path, order)) == order
+
+
+PATH, ZONE = "set search_path to shop", "set timezone to 'Asia/Tokyo'"
+
+
+def last_settings(source):
+    """The settings with which the last file runs."""
+    statements = [statement.sql for statement in scripts.read(source).statements]
+    last_file = ";".join(statements).rpartition("reset all")[2]
+    return [statement for statement in last_file.split(";") if "set" in statement]
+
+
+@pytest.mark.parametrize(
+    ("files", "mark", "kept"),
+    [
+        (["1_a.sql", "2_b.sql", "3_c.sql"], "-- +goose Up", [PATH, ZONE]),
+        (["1_a.up.sql", "2_b.up.sql"], "", [PATH, ZONE]),
+        (["V1__a.sql", "V2__b.sql"], "", [ZONE]),
+        (["beforeEachMigrate.sql", "V1__a.sql"], "", [PATH, ZONE]),
+        (["a.sql", "b.sql"], "", []),
+    ],
+)
+def test_a_migration_has_the_settings_that_its_tool_keeps(tmp_path, files, mark, kept):
+    saved(tmp_path, dict.fromkeys(files, f"{mark}\nselect 1"))
+    saved(tmp_path, {files[0]: f"{mark}\n{PATH}; {ZONE}; set local work_mem to '1MB'"})
+    assert last_settings(tmp_path) == kept
+    assert last_settings([tmp_path, "select 1"]) == []
+
+
+def test_the_empty_search_path_of_a_dump_ends_with_its_migration(tmp_path):
+    files = {"1_a.up.sql": "SELECT pg_catalog.set_config('search_path', '', false)", "2_b.up.sql": "select 1"}
+    assert last_settings(saved(tmp_path, files)) == []
+
+
+def test_each_script_of_sqitch_has_its_own_connection(tmp_path):
+    saved(tmp_path, {"sqitch.plan": "a\nb", "deploy/a.sql": PATH, "deploy/b.sql": "select 1"})
+    assert [statement.command for statement in scripts.read(tmp_path).statements] == ["", scripts.CONNECT, ""]

@@ -6,15 +6,17 @@ import re
 import warnings
 from pathlib import Path
 
+from pghc._sql.decoding import text_of
 from pghc.errors import BadInput
 
 __all__ = ["is_migration", "is_script", "ordered"]
 
 #: V is a versioned migration, and B a baseline, which stands for all versions up to its own.
-_VERSIONED = re.compile(r"(?P<prefix>V|B(?=.*__))(?P<version>[0-9]+(?:[._][0-9]+)*)(?:__.*)?\.sql")
-_REPEATABLE = re.compile(r"R__.*\.sql")
+_VERSIONED = re.compile(r"(?P<prefix>V|B(?=.*__))(?P<version>[0-9]+(?:[._][0-9]+)*)(?:__.*)?\.(?i:sql)")
+_REPEATABLE = re.compile(r"R__.*\.(?i:sql)")
 _CALLBACK = re.compile(r"(?P<event>(?:before|after)[A-Z][A-Za-z]*|createSchema)(?:__.*)?\.sql")
 _EVENT = re.compile(r"(?:before|after)(?:Migrate|EachMigrate|Validate|Versioned|Repeatables)")
+_CONDITION = re.compile(r"(?m)^[\s\ufeff]*shouldExecute\s*=(?!\s*true\s*$)")
 
 Version = tuple[int, ...]
 
@@ -36,6 +38,7 @@ def ordered(files: list[Path]) -> list[Path]:
     callbacks: dict[str, list[Path]] = {}
     for file in files:
         if is_migration(file):
+            _check_condition(file)
             migrations.append(file)
         elif callback := _CALLBACK.fullmatch(file.name):
             callbacks.setdefault(callback["event"], []).append(file)
@@ -64,6 +67,13 @@ def ordered(files: list[Path]) -> list[Path]:
     for file in sorted(set().union(*callbacks.values()).difference(run)):
         warnings.warn(f"{file} is left out, because loading a schema is not its event.", stacklevel=2)
     return first + run + last
+
+
+def _check_condition(migration: Path) -> None:
+    configuration = migration.with_name(f"{migration.name}.conf")
+    if configuration.is_file() and _CONDITION.search(text_of(configuration, warn=False)):
+        what = f"{migration} is loaded, because PGHC does not evaluate shouldExecute in {configuration.name}."
+        warnings.warn(what, stacklevel=2)
 
 
 def _of_all_locations(migrations: list[Path]) -> list[Path]:

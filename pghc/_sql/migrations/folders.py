@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pghc._sql.decoding import archive_error, text_of
 from pghc._sql.migrations import flyway, liquibase, marks, sqitch
+from pghc._sql.migrations.tools import Migration, Tool
 from pghc.errors import BadInput
 
 __all__ = ["files_to_run"]
@@ -23,21 +24,26 @@ _NUMBER = re.compile(r"[0-9]+(?:[._][0-9]+)*")
 #: goose and Flyway run these programs in turn with the SQL files.
 _PROGRAM = re.compile(r"[0-9]+_.*(?<!_test)\.go|(?:V[0-9][0-9._]*|R)__.*\.(?:java|kt|scala|class|py|sh|bash|ps1)")
 #: Other files that a user may take for a part of the schema.
-_NOT_SQL = re.compile(r"[0-9]+[_.-].*\.(?:sh|py|rb|js|ts|exs|php)|.*\.(?:sql\.(?:gz|xz|zst|bz2)|pgsql|psql|ddl)")
+_NOT_SQL = re.compile(
+    r"[0-9]+[_.-].*\.(?:sh|py|rb|js|ts|exs|php|up\.(?!(?i:sql)$)\w+)"
+    r"|.*\.(?:sql\.(?:gz|xz|zst|bz2|tmpl|tpl|j2)|pgsql|psql|ddl)"
+)
+#: These tools read no subfolders.
+_FLAT = (Tool.GOOSE, Tool.DBMATE, Tool.SQL_MIGRATE, Tool.GOLANG_MIGRATE, Tool.ATLAS)
 _DIESEL_FOLDER = re.compile(r"[0-9][0-9-]{7,}_.*")
 
 
-def files_to_run(path: Path) -> list[Path]:
+def files_to_run(path: Path) -> list[Migration]:
     """The SQL files that a path stands for: a folder, a plan of Sqitch, a changelog of Liquibase, or one such file.
 
     A file that is left out gives a warning, unless it is hidden, an undo, or older than a baseline. Raises `BadInput`.
     """
-    if path.name == sqitch.PLAN:
-        return sqitch.deployed(path)
+    if sqitch.is_plan(path):
+        return [Migration(script, Tool.SQITCH) for script in sqitch.deployed(path)]
     if liquibase.is_changelog(path):
-        return liquibase.included(path)
+        return [Migration(script, Tool.LIQUIBASE) for script in liquibase.included(path)]
     if not path.is_dir():
-        return [path]
+        return [Migration(path)]
     if (path / "toc.dat").is_file():
         raise archive_error(path)
     files = sorted(_files_below(path), key=lambda file: _by_numbers(file.relative_to(path)))
@@ -69,7 +75,7 @@ def _files_below(folder: Path) -> list[Path]:
 
 def _index(folder: Path, files: list[Path]) -> Path | None:
     """The plan or the changelog that lists the folder's migrations, if it has one."""
-    indexes = [file for file in files if file.name == sqitch.PLAN]
+    indexes = [file for file in files if file.name == sqitch.PLAN] or list(filter(sqitch.is_plan, files))
     if folder.resolve().name == "deploy" and (plan := folder.resolve().with_name(sqitch.PLAN)).is_file():
         indexes.append(plan)
     indexes += liquibase.roots([file for file in files if liquibase.is_changelog(file)])
@@ -78,9 +84,9 @@ def _index(folder: Path, files: list[Path]) -> Path | None:
     return indexes[0] if indexes else None
 
 
-def _listed(index: Path, scripts: list[Path]) -> list[Path]:
+def _listed(index: Path, scripts: list[Path]) -> list[Migration]:
     listed = files_to_run(index)
-    known = {file.resolve() for file in listed}
+    known = {migration.path.resolve() for migration in listed}
     not_deployed = {index.parent / "revert", index.parent / "verify"}  # Sqitch's undo and its tests
     for script in scripts:
         if script.resolve() not in known and not_deployed.isdisjoint(script.parents):
@@ -124,20 +130,73 @@ def _number(file: Path) -> str:
     return found[0] if found else ""
 
 
-def _ordered(migrations: list[Path]) -> list[Path]:
-    """The migrations in the order of their tool. They come in the order of their numbers, which most tools use."""
-    first = migrations[0]
-    if any(map(flyway.is_migration, migrations)):
-        return flyway.ordered(migrations)
-    if all(file.name == "up.sql" and _DIESEL_FOLDER.fullmatch(file.parent.name) for file in migrations):
-        return sorted(migrations, key=lambda file: file.parent.name.partition("_")[0].replace("-", ""))
-    if all(file.name == "migration.sql" for file in migrations):  # Prisma
-        return sorted(migrations, key=lambda file: str(file.parent))
-    if first.with_name("atlas.sum").is_file():
-        return _from_last_checkpoint(sorted(migrations, key=str))
-    if first.is_file() and first.stat().st_size and marks.is_dbmates(text_of(first)):
-        return sorted(migrations, key=str)
+def _ordered(files: list[Path]) -> list[Migration]:
+    """The files in the order of their tool. They come in the order of their numbers, which most tools use."""
+    if any(map(flyway.is_migration, files)):
+        return [Migration(file, Tool.FLYWAY if flyway.is_script(file) else None) for file in flyway.ordered(files)]
+    tools = {file: _tool_of(file) for file in files}
+    known = {tool for tool in tools.values() if tool}
+    if len(known) != 1:
+        return [Migration(file, tools[file]) for file in files]
+    (tool,) = known
+    waiting = _as_applied([file for file in files if tools[file]], tool)
+    applied = set(waiting)
+    migrations = []
+    for file in files:  # other files keep their places
+        if file in applied:
+            migrations.append(Migration(waiting.pop(0), tool))
+        elif not tools[file]:
+            if tool is not Tool.LIQUIBASE:  # it also runs plain SQL
+                warnings.warn(f"{file} is loaded, although {tool.value} may not apply it.", stacklevel=2)
+            migrations.append(Migration(file))
     return migrations
+
+
+def _tool_of(file: Path) -> Tool | None:
+    if file.name == "up.sql" and _DIESEL_FOLDER.fullmatch(file.parent.name):
+        return Tool.DIESEL
+    if file.name == "migration.sql":
+        return Tool.PRISMA
+    if file.with_name("atlas.sum").is_file():
+        return Tool.ATLAS
+    if file.is_file() and (marked := marks.tool_of(text_of(file, warn=False))):
+        return marked
+    return Tool.GOLANG_MIGRATE if file.name.lower().endswith(".up.sql") else None
+
+
+def _as_applied(migrations: list[Path], tool: Tool) -> list[Path]:
+    """The migrations that the tool applies, in its order."""
+    if tool in _FLAT:
+        migrations = _without_subfolders(migrations, tool)
+    if tool is Tool.DIESEL:
+        return sorted(migrations, key=lambda file: file.parent.name.partition("_")[0].replace("-", ""))
+    if tool is Tool.PRISMA:
+        return sorted(migrations, key=lambda file: str(file.parent))
+    if tool is Tool.ATLAS:
+        return _from_last_checkpoint(sorted(migrations, key=str))
+    if tool is Tool.DBMATE:
+        return sorted(migrations, key=str)
+    if tool is Tool.SQL_MIGRATE:
+        return sorted(migrations, key=lambda file: (_by_numbers(file.parent), _by_first_number(file.name)))
+    return migrations
+
+
+def _without_subfolders(migrations: list[Path], tool: Tool) -> list[Path]:
+    """Leave out the migrations below the folder of other migrations, such as those in archive/ or sqlite/."""
+    folders = {file.parent for file in migrations}
+    kept = []
+    for file in migrations:
+        if folders.isdisjoint(file.parent.parents):
+            kept.append(file)
+        else:
+            warnings.warn(f"{file} is left out, because {tool.value} reads no subfolders.", stacklevel=2)
+    return kept
+
+
+def _by_first_number(name: str) -> tuple[bool, int, str]:
+    """Sorts by the number at the start, and then as text. Names without such a number are last."""
+    number = re.match("[0-9]+", name)
+    return number is None, int(number[0]) if number else 0, name
 
 
 def _from_last_checkpoint(migrations: list[Path]) -> list[Path]:

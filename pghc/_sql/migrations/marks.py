@@ -10,11 +10,12 @@ from pathlib import Path
 from pghc._sql.decoding import text_of
 from pghc._sql.migrations import flyway, liquibase
 from pghc._sql.migrations.sections import Section, with_semicolons
+from pghc._sql.migrations.tools import Tool
 from pghc._sql.statements import place
 from pghc._sql.tokens import Kind, tokens
 from pghc.errors import BadInput
 
-__all__ = ["is_checkpoint", "is_dbmates", "sections"]
+__all__ = ["is_checkpoint", "sections", "tool_of"]
 
 
 def _comment(pattern: str) -> re.Pattern[str]:
@@ -45,7 +46,11 @@ _ARCHIVE = _comment("atlas:txtar")
 _ARCHIVED_FILE = _comment(r"(?P<up>migration\.sql) --|\S+\.sql --")
 _DELIMITER = _comment(r"atlas:delimiter (?P<delimiter>\S.*?)")
 _CHECKPOINT = _comment(r"atlas:checkpoint\b.*")
-_DBMATE = _comment(r"migrate:up\b.*")
+_UP = {
+    Tool.GOOSE: _comment(r"\+goose up\b.*"),
+    Tool.DBMATE: _comment(r"migrate:up\b.*"),
+    Tool.SQL_MIGRATE: _comment(r"\+migrate up\b.*"),
+}
 
 
 def sections(text: str, file: str) -> list[Section]:
@@ -60,6 +65,7 @@ def sections(text: str, file: str) -> list[Section]:
     directions = _directions(text, file)
     if not directions:
         return [Section(text, 1, in_transaction, has_placeholders=flyway.is_script(Path(file)))]
+    _check_start(text, directions[0], file)
     found = []
     for start, end, mark in _forward_parts(text, directions):
         line = text.count("\n", 0, start) + 1
@@ -74,8 +80,14 @@ def is_checkpoint(text: str) -> bool:
     return bool(_marks(_CHECKPOINT, text))
 
 
-def is_dbmates(text: str) -> bool:
-    return bool(_marks(_DBMATE, text))
+def tool_of(text: str) -> Tool | None:
+    """The tool whose marks the text has."""
+    if liquibase.is_formatted(text):
+        return Tool.LIQUIBASE
+    for tool, pattern in _UP.items():
+        if _marks(pattern, text):
+            return tool
+    return None
 
 
 def _directions(text: str, file: str) -> list[re.Match[str]]:
@@ -102,6 +114,15 @@ def _plain_directions(text: str, file: str) -> list[re.Match[str]]:
     where = place(file, text.count("\n", 0, down.start()) + 1)
     warnings.warn(f"{where}: the rest is left out, because `{down[0].strip()}` seems to begin an undo.", stacklevel=2)
     return marks
+
+
+def _check_start(text: str, first_mark: re.Match[str], file: str) -> None:
+    """Warn of SQL above the first mark, which sql-migrate skips without an error."""
+    if not _UP[Tool.SQL_MIGRATE].match(first_mark[0]):
+        return
+    if any(token.kind is not Kind.COMMENT for token in tokens(text[: first_mark.start()])):
+        where = place(file, text.count("\n", 0, first_mark.start()) + 1)
+        warnings.warn(f"{where}: the SQL above this mark is loaded, although sql-migrate would skip it.", stacklevel=2)
 
 
 def _forward_parts(text: str, directions: list[re.Match[str]]) -> Iterator[tuple[int, int, str]]:

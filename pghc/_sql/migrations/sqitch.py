@@ -7,9 +7,14 @@ from pathlib import Path
 from pghc._sql.decoding import text_of
 from pghc.errors import BadInput
 
-__all__ = ["PLAN", "deployed"]
+__all__ = ["PLAN", "deployed", "is_plan"]
 
 PLAN = "sqitch.plan"
+
+
+def is_plan(path: Path) -> bool:
+    """A project may give its plan another name."""
+    return path.name == PLAN or (path.suffix == ".plan" and path.with_name("deploy").is_dir())
 
 
 def deployed(plan: Path) -> list[Path]:
