@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pghc._sql import dumps, rules
 from pghc._sql.files import Source, runs, text_of
-from pghc._sql.migrations import marks, settings
+from pghc._sql.migrations import liquibase, marks, settings
 from pghc._sql.migrations.sections import Section
 from pghc._sql.migrations.tools import Migration, Tool
 from pghc._sql.statements import Statement, place, split
@@ -63,7 +63,9 @@ def _read_files(migrations: list[Migration]) -> Script:
     latest: list[Statement] = []  # those since the last reset
     for index, migration in enumerate(migrations):
         file = str(migration.path)
-        script = read_text(text_of(migration.path), file)
+        text = text_of(migration.path)
+        is_liquibases = migration.tool is Tool.LIQUIBASE
+        script = _script(liquibase.sections(text, migration), file) if is_liquibases else read_text(text, file)
         inherited = []
         if statements:
             # Sqitch starts a new psql for each script
@@ -94,6 +96,8 @@ def _applied(section: Section, file: str) -> list[Statement]:
     first_line, last_line = section.line, statements[-1].line
     if _gets_transaction(section, statements, file):
         statements = _in_transaction(statements, file, first_line)
+    if section.path_repair and any(map(settings.sets_search_path, statements)):
+        statements += split(section.path_repair, file, last_line)
     if section.condition:
         question = f"select {section.condition} as pghc_applies \\gset\n\\if :pghc_applies"
         statements = [*split(question, file, first_line), *statements, *split("\\endif", file, last_line)]

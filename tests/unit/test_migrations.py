@@ -270,6 +270,8 @@ def test_a_link_to_a_folder_is_followed_but_not_in_a_loop(tmp_path):
         ({"1_a.sql": "select 1;\n-- +migrate Up"}, "sql-migrate would skip it"),
         ({"V1__a.sql": ";", "V1__a.sql.conf": "shouldExecute=${stage}==test"}, "does not evaluate shouldExecute"),
         ({"pg.plan": "a", "deploy/a.sql": ";", "deploy/b.sql": "'"}, "b.sql is left out, because pg.plan"),
+        ({"a.xml": "<databaseChangeLog><changeSet><sqlFile path='a.sql'/>", "a.sql": "select '${n}'"}, "not replaced"),
+        ({"a.sql": "--liquibase formatted sql\n--changeset a:1\n--preconditions onError:MARK_RAN"}, "would skip it"),
         ({"1.sql": ";", "rows.sql.gz": ""}, "rows.sql.gz is left out"),
         ({"V1__a.sql": ";", "afterClean.sql": ";"}, "afterClean.sql is left out"),
         ({"V1__a.sql": ";", "V2_b.sql": ";"}, "V2_b.sql is loaded, although Flyway"),
@@ -296,6 +298,10 @@ def test_what_the_user_may_not_expect_gives_a_warning(tmp_path, files, warning):
         ({"a.xml": "<databaseChangeLog><changeSet><sqlFile path='a.xml'/><sql>"}, "does more than include files"),
         ({"a.yml": "databaseChangeLog:\n- include:\n    file: gone.sql"}, "gone.sql, but there is no such file"),
         ({"a.sql": "--liquibase formatted sql\nselect 1;"}, "line 2 is in no changeset"),
+        (
+            {"a.yml": "databaseChangeLog:\n- changeSet:\n   sqlFile: {path: a.yml}\n   rollback: x\n   dbms: h2"},
+            "does more than include files",
+        ),
         ({"1.down.sql": ";"}, "that is not an undo"),
         ({"toc.dat": ""}, "pg_restore"),
     ],
@@ -364,3 +370,39 @@ def test_the_empty_search_path_of_a_dump_ends_with_its_migration(tmp_path):
 def test_each_script_of_sqitch_has_its_own_connection(tmp_path):
     saved(tmp_path, {"sqitch.plan": "a\nb", "deploy/a.sql": PATH, "deploy/b.sql": "select 1"})
     assert [statement.command for statement in scripts.read(tmp_path).statements] == ["", scripts.CONNECT, ""]
+
+
+def test_liquibases_marks_may_have_blanks():
+    text = """-- liquibase  formatted
+        -- changeset Jo Doe:1 dbms: oracle
+        select 0;
+        -- changeset Jo Doe:2 context:"@test, live"
+        select 1;
+        /"""
+    assert sql(text) == ["begin", "select 1", "commit"]
+
+
+def test_liquibase_puts_public_first_after_a_changeset_that_sets_the_search_path():
+    assert "'public, ' ||" in sql(f"--liquibase formatted sql\n--changeset a:1\n{PATH}")[-1]
+
+
+def test_a_sql_file_runs_in_each_changeset_that_names_it(tmp_path):
+    changelog = """<databaseChangeLog><changeSet id="1"><sqlFile path="view.sql"></sqlFile></changeSet>
+        <changeSet id="2" runInTransaction="false"><sqlFile path="view.sql"/></changeSet></databaseChangeLog>"""
+    saved(tmp_path, {"master.xml": changelog, "view.sql": "select 1"})
+    assert sql(tmp_path) == ["begin", "select 1", "commit", "select 1"]
+
+
+@pytest.mark.parametrize(
+    ("option", "applied"),
+    [
+        ('maxDepth="1"', ["all/a.sql"]),
+        ('minDepth="2"', ["all/old/b.sql"]),
+        ('endsWithFilter="b.sql"', ["all/old/b.sql"]),
+        ('contextFilter="@test"', []),
+    ],
+)
+def test_the_filters_of_an_include_apply(tmp_path, option, applied):
+    saved(tmp_path, ["all/a.sql", "all/old/b.sql"])
+    saved(tmp_path, {"master.xml": f'<databaseChangeLog><includeAll path="all" {option}/></databaseChangeLog>'})
+    assert names(tmp_path / "master.xml") == applied

@@ -41,7 +41,7 @@ def files_to_run(path: Path) -> list[Migration]:
     if sqitch.is_plan(path):
         return [Migration(script, Tool.SQITCH) for script in sqitch.deployed(path)]
     if liquibase.is_changelog(path):
-        return [Migration(script, Tool.LIQUIBASE) for script in liquibase.included(path)]
+        return liquibase.included(path)
     if not path.is_dir():
         return [Migration(path)]
     if (path / "toc.dat").is_file():

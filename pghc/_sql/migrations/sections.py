@@ -22,6 +22,8 @@ class Section:
     condition: str = ""
     #: Whether its tool would replace ``${name}`` by a value from its configuration.
     has_placeholders: bool = False
+    #: SQL that its tool runs afterwards, which matters only if the section has set search_path.
+    path_repair: str = ""
 
 
 def with_semicolons(text: str, delimiter: re.Pattern[str]) -> str:
