@@ -357,7 +357,7 @@ def last_settings(source):
 )
 def test_a_migration_has_the_settings_that_its_tool_keeps(tmp_path, files, mark, kept):
     saved(tmp_path, dict.fromkeys(files, f"{mark}\nselect 1"))
-    saved(tmp_path, {files[0]: f"{mark}\n{PATH}; {ZONE}; set local work_mem to '1MB'"})
+    saved(tmp_path, {files[0]: f"{mark}\n{PATH}; {ZONE}; set local jit = off; set row_security = off"})
     assert last_settings(tmp_path) == kept
     assert last_settings([tmp_path, "select 1"]) == []
 

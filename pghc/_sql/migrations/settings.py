@@ -15,7 +15,8 @@ from pghc._sql.statements import Statement
 
 __all__ = ["inherited", "sets_search_path"]
 
-_SET = r"set (?!(?:local|constraints|transaction)\b)|reset\b"
+#: A dump turns row_security off, which suits only a superuser.
+_SET = r"set (?!(?:local|constraints|transaction|row_security)\b)|reset\b"
 _SET_CONFIG = r"select (?:pg_catalog\.)?set_config\s*\((?!.*\bfrom\b).*,\s*false\s*\)$"
 _SEARCH_PATH = re.compile(r"\bsearch_path\b|^set\s+schema\b", re.IGNORECASE)
 _EMPTY_PATH = re.compile(r"search_path'?\s*(?:,|=|to)\s*''", re.IGNORECASE)
