@@ -12,7 +12,10 @@ __all__ = ["adapted", "is_dump"]
 
 _HEADER = re.compile(r"^-- PostgreSQL database dump\r?$", re.MULTILINE)
 #: With --clean, a dump begins with these. It first replaces a view by a stub if the view is part of a cycle.
-_CLEANING = r"drop\b|alter (?:foreign )?table\b.*\bdrop\b|alter domain\b.*\bdrop\b|create or replace view\b"
+_CLEANING = (
+    r"drop\b|alter (?:foreign )?table\b.*\bdrop\b|alter domain\b.*\bdrop\b|create or replace view\b"
+    r"|select pg_catalog\.lo_unlink\b"
+)
 #: With --schema=public, a dump creates the schema that every new database has.
 _PUBLIC = re.compile(r'CREATE SCHEMA (?:public|"public")')
 

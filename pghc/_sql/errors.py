@@ -25,6 +25,9 @@ _REMEDIES = {
     r"\w+ (extension .* is not available|could not open extension control)": (
         "Only the extensions that ship with Postgres are installed. Remove this one, and all that uses it."
     ),
+    r"42501 query would be affected by row-level security": (
+        "The script runs as the table's owner. Move FORCE ROW LEVEL SECURITY to the end of the script."
+    ),
     r"42501": "The script runs as the database's owner, which is not a superuser. Remove that statement.",
     r"42704 role": "The database's owner is its only role. Remove that statement, or name current_user.",
     r"55P04": "Use the new value in a later call, because one call is one transaction.",

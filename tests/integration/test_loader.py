@@ -178,7 +178,7 @@ def dump(server, tmp_path_factory):
         create function checked() returns trigger language plpgsql as 'begin return new; end';
         create trigger checked before insert on book for each row execute function checked();
         create policy anyone on book using (true);
-        insert into book (title) values ('Brontë'); analyze book"""
+        insert into book (title) values ('Brontë'); select lo_create(0); analyze book"""
     with loaded(server, shop) as db:
         login = server.conninfo(db.info.dbname)
 
