@@ -15,6 +15,7 @@ from waiting import until
 from pghc.core import NotCommitted, Sequencer, SetupError, install, verify
 from pghc.core._guards.owners import announce, claim
 from pghc.core._guards.tables import RECEIVED, WRITTEN
+from pghc.core.connections import insert
 from pghc.lab.database import Database
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
@@ -127,6 +128,13 @@ def test_what_never_replicates_is_logged_once_and_with_a_list_of_local_tables_re
     assert caplog.text.count(f"{name} ") == 1
     with pytest.raises(SetupError, match=name):
         run(replace(writer, local=[]), write)
+
+
+@pytest.mark.parametrize("write", ["update cart set id = 2", "delete from cart"])
+def test_an_update_or_a_delete_that_would_not_replicate_is_refused(db, write):
+    db[US].execute("insert into cart values (1)")
+    with pytest.raises(SetupError, match="cart, which is unlogged"):
+        run(db.writer(US, local=[]), write)
 
 
 def test_writes_that_replicate_or_leave_no_row_are_not_refused(db):
@@ -251,6 +259,25 @@ def test_a_pool_keeps_its_size_and_its_next_user_gets_an_untouched_connection(db
             assert one(connection, "select count(*) from pg_settings where source = 'session'") == 0
 
 
+def test_a_connection_that_its_caller_returns_to_the_pool_is_not_returned_twice(db):
+    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60) as pool:
+        with pool.connection() as given, db.writer(US).transaction(given):
+            pass
+        assert pool.get_stats()["returns_bad"] == 1  # the pool opens a new connection for each of these
+
+
+def test_a_pooled_connection_that_the_writer_refuses_stays_with_the_caller_who_gave_it(db):
+    if "close_returns" not in inspect.signature(ConnectionPool).parameters:
+        pytest.skip("needs psycopg_pool 3.3")
+    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60, close_returns=True) as pool:
+        given = pool.getconn()
+        given.execute("create temporary table draft as select 1")
+        with pytest.raises(SetupError, match="no open transaction"), db.writer(US).transaction(given):
+            pass
+        assert one(given, "table draft") == 1
+        pool.putconn(given)
+
+
 def test_a_transaction_of_one_insert_that_need_not_wait_takes_fourteen_statements(db, admin):
     run(db.writer(US))
     connection, logged = admin(US), []
@@ -302,6 +329,14 @@ def test_a_path_below_another_sequencer_is_refused_and_uses_up_no_number(db, bel
         Sequencer(zookeeper, f"{first.path}/{below}")
 
 
+def test_forget_deletes_more_numbers_than_fit_in_one_request(db, monkeypatch):
+    monkeypatch.setattr("pghc.core.sequencer._FORGET_AT_ONCE", 2)
+    sequencer = Sequencer(db.zookeeper(US), f"/{uuid4()}")
+    numbers = [sequencer.take(US) for _ in range(6)]
+    sequencer.forget(numbers[-2])
+    assert [number for number in numbers if sequencer.owner(number)] == numbers[-1:]
+
+
 def test_data_that_the_user_keeps_at_the_path_stays(db):
     writer = db.writer(US)
     zookeeper, path = writer.sequencer.zookeeper, writer.sequencer.path
@@ -337,6 +372,45 @@ def test_the_numbers_of_many_dead_writers_cost_the_patience_once_per_primary(db)
     assert time.monotonic() - began < len(owners) * writer.patience / 3
     filled = db[US].execute("select node_id from chain order by zk_id desc offset 1 limit %s", [len(owners)])
     assert [each for (each,) in filled] == owners[::-1]
+
+
+def test_consecutive_numbers_of_dead_writers_of_one_primary_are_filled_in_one_transaction(db):
+    writer = db.writer(US, timeout=120, patience=0.1)
+    numbers = [writer.sequencer.take(AP) for _ in range(3)]
+    run(writer)
+    assert one(db[AP], f"select count(distinct xmin::text) from chain where zk_id = any (array{numbers})") == 1
+
+
+def test_a_writer_commits_if_the_primary_of_a_dead_writer_returns_in_time(db):
+    failures = [psycopg.OperationalError("the database system is starting up")]
+
+    def connect(name):
+        is_for_a_fill = threading.current_thread() is caller and name == AP  # other threads ask about new tables
+        if is_for_a_fill and failures:
+            raise failures.pop()
+        return db.connect(name)
+
+    caller = threading.current_thread()
+    writer = db.writer(US, timeout=120, patience=0.1)
+    writer.sequencer.take(AP)
+    run(replace(writer, connect=connect))
+    assert not failures
+
+
+def test_a_writer_that_fails_after_a_fill_closes_its_connection_to_the_other_primary(db, monkeypatch):
+    connections = []
+
+    def fail_after_the_fill(there, *entries):
+        connections.append(there)
+        insert(there, *entries)
+        raise KeyboardInterrupt
+
+    writer = db.writer(US, timeout=120, patience=0.1)
+    writer.sequencer.take(AP)
+    monkeypatch.setattr("pghc.core.writer.insert", fail_after_the_fill)
+    with pytest.raises(KeyboardInterrupt) as _traceback:  # it keeps the garbage collector from closing the connection
+        run(writer)
+    assert [connection.closed for connection in connections] == [True]
 
 
 @pytest.mark.parametrize("has_its_answer", [True, False])

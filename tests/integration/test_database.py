@@ -250,7 +250,9 @@ def test_unlogged_tables_materialized_views_and_values_that_python_lacks_are_nam
                 create materialized view days as table t; create materialized view later as table t with no data"""
     with Database(cluster, schema) as db:
         db[US].execute("insert into t values ('infinity'); refresh materialized view days")
-        assert db.differences() == [Difference(name, {"day": "infinity"}, (US,)) for name in ("days", "t")]
+        differences = db.differences()
+        assert differences == [Difference(name, {"day": "infinity"}, (US,)) for name in ("days", "t")]
+        assert differences.unseen == ("the materialized view days",)
         named = ("the materialized view days", "the materialized view later", "the unlogged table t")
         assert db.settle().unseen == tuple(f"{name} in {', '.join(db.regions)}" for name in named)
 

@@ -205,6 +205,7 @@ def test_a_migration_runs_as_it_is_written_and_its_rows_do_not_replicate_as_well
     ("ddl", "refusal"),
     [
         ("alter table account add added int; update account set added = pg_backend_pid()", "account would differ"),
+        ("insert into account (id, balance) values (99, inet_server_port())", "account would differ"),
         ("create table t as select random() as added", "public.t would differ"),
         ("alter table account add added uuid default gen_random_uuid()", "would differ"),
         ("alter table account add added timestamptz default now()", "would differ"),
@@ -218,6 +219,87 @@ def test_a_migration_that_would_make_regions_differ_is_refused(operator, ddl, re
     with pytest.raises(SetupError, match=refusal):
         change_schema(operator.primaries, ddl)
     assert is_unchanged(operator)
+
+
+def test_a_migration_that_writes_a_table_only_on_the_last_primary_is_refused(operator):
+    ddl = f"""do $$ begin if inet_server_port() = {operator.primaries[AP].info.port} then
+                  insert into account (id, balance) values (98, 0);
+              end if; end $$"""
+    with pytest.raises(SetupError, match="account would differ between us-east and ap-south"):
+        change_schema(operator.primaries, ddl)
+
+
+def test_a_migration_may_give_each_primary_its_own_rows_in_a_local_table(operator, stack):
+    for db in operator.primaries.values():
+        stack.callback(db.execute, "drop table if exists home")
+    report = change_schema(operator.primaries, "create table home as select inet_server_port()", local=["home"])
+    for db in operator.primaries.values():
+        assert db.execute("table home").fetchall() == [(db.info.port,)]
+    assert "sends public.home, which `local` names" in str(report)  # the publication is for all tables
+
+
+def test_a_migration_that_calls_the_chain_local_is_refused_before_it_runs(operator):
+    with pytest.raises(SetupError, match="names the table chain"):
+        change_schema(operator.primaries, "select 1 / 0", local=["chain"])
+
+
+def test_a_migration_accepts_equal_rows_that_the_primaries_display_differently(operator):
+    operator.primaries[AP].execute("set timezone = 'Asia/Kathmandu'; set bytea_output = 'escape'")
+    ddl = "create table photo (at timestamptz primary key, data bytea); insert into photo values ('epoch', 'x')"
+    change_schema(operator.primaries, ddl)
+    assert [db.execute("table photo").rowcount for db in operator.primaries.values()] == [1, 1, 1]
+
+
+def test_a_migration_runs_in_read_committed_and_the_server_knows_its_time_out(operator):
+    us, notices = operator.primaries[US], []
+    us.execute("set default_transaction_isolation = 'serializable'")
+    us.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+    ddl = """do $$ begin raise notice '%', current_setting('transaction_isolation');
+                         raise notice '%', setting from pg_settings where name = 'statement_timeout'; end $$"""
+    change_schema({US: us}, ddl, timeout=100)
+    assert notices[0] == "read committed"
+    assert 0 < int(notices[1]) <= 100_000
+
+
+@pytest.fixture
+def expendable(operator):
+    """A connection to us-east that a migration may lose. Afterwards, a retry with another connection must work."""
+    us = operator.primaries[US]
+    with operator.connect(US) as db:
+        pid = db.info.backend_pid
+        yield db
+    us.execute("select pg_terminate_backend(%s, 60000)", [pid])  # the session holds the origin until it has ended
+    change_schema({US: us}, "select")
+    assert is_unchanged(operator)
+
+
+def test_a_migration_keeps_its_time_out_although_the_server_does_not(expendable, monkeypatch):
+    monkeypatch.setattr(change, "_migrate", lambda node, *_: node.run("select pg_sleep(30)"))
+    with pytest.raises(NotCommitted, match=r"us-east: .* timed out .*Nothing was changed"):
+        change_schema({US: expendable}, "select", timeout=0.1)
+
+
+def make_fail(monkeypatch, node_id, words):
+    """On that primary, each statement of change_schema() with these words fails."""
+    run = change.Node.run
+
+    def failing(node, statement):
+        return run(node, "select 1 / 0" if node.name == node_id and words in statement else statement)
+
+    monkeypatch.setattr(change.Node, "run", failing)
+
+
+def test_a_migration_closes_a_connection_whose_later_writes_would_not_replicate(expendable, monkeypatch):
+    with monkeypatch.context() as patch:
+        make_fail(patch, US, "pg_replication_origin_session_reset")
+        change_schema({US: expendable}, "select")
+    assert expendable.closed
+
+
+def test_a_migration_whose_refresh_fails_says_that_it_has_committed(operator, monkeypatch):
+    make_fail(monkeypatch, EU, "refresh publication")
+    problems = change_schema(operator.primaries, "select").problems
+    assert [each.node for each in problems if "is committed, but a subscription" in each.what] == [EU]
 
 
 def test_a_migration_that_writes_a_foreign_table_is_refused(operator):

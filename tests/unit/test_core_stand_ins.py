@@ -106,6 +106,15 @@ def test_a_writer_shows_that_it_lives_before_it_asks_for_its_number(monkeypatch)
     assert [name for name, _, _ in steps.mock_calls] == ["announce", "take", "claim"]
 
 
+def test_the_time_out_of_a_writer_names_a_number_that_was_forgotten_too_early(monkeypatch):
+    sequencer = Mock(path="/order", last=lambda _: 1, owner=lambda *_: None)
+    monkeypatch.setattr(guard, "Tables", Mock())
+    servers = Mock(sequencer=sequencer, deadline=time.monotonic(), begin=lambda _: Mock(last=START))
+    expired = guard.Guard(servers, Limits(60, 1, 5, 0), None, Mock())
+    with pytest.raises(TimeoutError, match=r"entry 1 .*/order lacks this number"):
+        Writer(sequencer, US, Mock())._fill(expired, START)
+
+
 @pytest.fixture
 def owners(monkeypatch):
     """Numbers 1 and 3 are of eu-west, and 2 is of us-east. Each primary has the locks of its living writers."""
