@@ -12,18 +12,10 @@ from pghc._sql.migrations.folders import files_to_run
 from pghc._sql.migrations.tools import Migration
 from pghc.errors import BadInput
 
-__all__ = ["Source", "parts", "runs", "text_of"]
+__all__ = ["Source", "runs", "text_of"]
 
 #: SQL as text, the path of a file or of a folder of migrations, or several of these.
 Source = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
-
-
-def parts(source: Source) -> list[str | Path]:
-    """The texts and files of ``source``, in the order in which they run. Raises `BadInput`."""
-    found: list[str | Path] = []
-    for run in runs(source):
-        found += [run] if isinstance(run, str) else [migration.path for migration in run]
-    return found
 
 
 def runs(source: Source) -> list[str | list[Migration]]:

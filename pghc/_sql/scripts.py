@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from itertools import takewhile
 from pathlib import Path
@@ -18,7 +18,7 @@ from pghc._sql.migrations.tools import Migration, Tool
 from pghc._sql.statements import Statement, place, split
 from pghc.errors import BadInput
 
-__all__ = ["CONNECT", "Script", "Source", "read", "read_text"]
+__all__ = ["CONNECT", "Script", "Source", "read", "read_files", "read_text"]
 
 #: Stands between two files, so that the next has only the settings that its tool would leave it.
 _RESET = Statement("", 0, "reset all", "reset all")
@@ -46,7 +46,7 @@ def read(source: Source | Script) -> Script:
     statements: list[Statement] = []
     is_plain_text = True
     for run in runs(source):
-        script = read_text(run, "") if isinstance(run, str) else _read_files(run)
+        script = read_text(run, "") if isinstance(run, str) else read_files(run)
         statements += [_RESET, *script.statements] if statements else script.statements
         is_plain_text = is_plain_text and script.is_plain_text
     return Script(tuple(statements), is_plain_text)
@@ -57,13 +57,13 @@ def read_text(text: str, file: str) -> Script:
     return _script(marks.sections(text, file), file)
 
 
-def _read_files(migrations: list[Migration]) -> Script:
-    """The script of one run of a tool."""
+def read_files(migrations: list[Migration], sql_of: Callable[[Path], str] = text_of) -> Script:
+    """The script of one run of a tool. ``sql_of`` reads a file. Raises `BadInput`."""
     statements: list[Statement] = []
     latest: list[Statement] = []  # those since the last reset
     for index, migration in enumerate(migrations):
         file = str(migration.path)
-        text = text_of(migration.path)
+        text = sql_of(migration.path)
         is_liquibases = migration.tool is Tool.LIQUIBASE
         script = _script(liquibase.sections(text, migration), file) if is_liquibases else read_text(text, file)
         inherited = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -13,7 +13,8 @@ from typing import Any
 import psycopg
 
 from pghc._sql import rules, scripts
-from pghc._sql.files import parts, text_of
+from pghc._sql.files import runs, text_of
+from pghc._sql.migrations.tools import Migration
 from pghc._sql.statements import Statement, place, split
 from pghc.errors import BadInput
 from pghc.explore import _markers, _settings
@@ -59,20 +60,10 @@ class Input:
 
 def read(sources: Sequence[Source], ordered: Collection[str] = (), options: Settings | None = None) -> Input:
     """``options`` are added to the settings of a TOML file among the sources. Raises `BadInput`."""
-    schema: list[scripts.Script] = []
-    transactions: list[Transaction] = []
-    from_files: list[Settings] = []
+    reader = _Reader()
     for source in sources:
-        if isinstance(source, Mapping):
-            transactions += [_given(name, body) for name, body in source.items()]
-            continue
-        for text, file in _texts(source):
-            if file and _settings.is_toml(Path(file), text):
-                from_files.append(_settings.from_toml(Path(file), text))
-                continue
-            (_, first), *named = _markers.sections(text, file)
-            schema.append(_schema(first, file))
-            transactions += [_parsed(name, body, file) for name, body in named]
+        reader.add(source)
+    transactions, from_files = reader.transactions, reader.settings
     if len(from_files) > 1:
         raise BadInput(f"there are {len(from_files)} TOML files", "Give one, or explore them one after the other.")
     settings = from_files[0] if from_files else Settings()
@@ -83,31 +74,57 @@ def read(sources: Sequence[Source], ordered: Collection[str] = (), options: Sett
     marked = []
     for transaction in transactions:
         marked.append(replace(transaction, is_ordered=transaction.is_ordered or transaction.name in settings.ordered))
-    return Input(tuple(schema), tuple(marked), settings)
+    return Input(tuple(reader.schema), tuple(marked), settings)
 
 
-def _texts(source: str | os.PathLike[str]) -> Iterator[tuple[str, str]]:
-    """Each text of a source, with the name of its file if it has one."""
-    if isinstance(source, str) and re.fullmatch(r"\S+\.toml", source):
-        source = Path(source)
-    chosen = parts(source)
-    if os.path.isdir(str(source)):  # noqa: PTH112 (that of pathlib raises for a long text)
-        # In a folder, "vote_down.sql" counts as the undo of a migration
-        _markers.check_unread({*Path(source).rglob("*down.sql")}.difference(chosen))
-    for part in chosen:
-        text, file = (part, "") if isinstance(part, str) else (text_of(part), str(part))
-        yield text.removeprefix("\ufeff"), file
+class _Reader:
+    """Sorts the parts of each source into schema, transactions and the settings of TOML files."""
 
+    def __init__(self) -> None:
+        self.schema: list[scripts.Script] = []
+        self.transactions: list[Transaction] = []
+        self.settings: list[Settings] = []
 
-def _schema(text: str, file: str) -> scripts.Script:
-    """The part of a file before its first transaction."""
-    _markers.check_spelling(text, file)
-    if _markers.ordered_lines(text):
-        raise _misplaced(file or "the schema")
-    script = scripts.read_text(text, file)
-    included = {statement.file for statement in script.statements} - {file, ""}
-    _markers.check_unread(map(Path, included))
-    return script
+    def add(self, source: Source) -> None:
+        if isinstance(source, Mapping):
+            self.transactions += [_given(name, body) for name, body in source.items()]
+            return
+        if isinstance(source, str) and re.fullmatch(r"\S+\.toml", source):
+            source = Path(source)
+        for run in runs(source):
+            if isinstance(run, str):
+                self._add_schema(scripts.read_text(self._schema_of_text(run, ""), ""), [])
+                continue
+            if os.path.isdir(str(source)):  # noqa: PTH112 (that of pathlib raises for a long text)
+                # In a folder, "vote_down.sql" counts as the undo of a migration
+                _markers.check_unread(set(Path(source).rglob("*down.sql")) - {migration.path for migration in run})
+            # A tool applies its migrations in one session. Other files get a session each, as with psql
+            has_tool = any(migration.tool for migration in run)
+            sessions = [run] if has_tool else [[migration] for migration in run]
+            for migrations in sessions:
+                self._add_schema(scripts.read_files(migrations, self._schema_of_file), migrations)
+
+    def _add_schema(self, script: scripts.Script, migrations: list[Migration]) -> None:
+        files = {statement.file for statement in script.statements if statement.file}
+        included = files - {str(migration.path) for migration in migrations}
+        _markers.check_unread(map(Path, included))
+        self.schema.append(script)
+
+    def _schema_of_file(self, path: Path) -> str:
+        text = text_of(path).removeprefix("\ufeff")
+        if _settings.is_toml(path, text):
+            self.settings.append(_settings.from_toml(path, text))
+            return ""
+        return self._schema_of_text(text, str(path))
+
+    def _schema_of_text(self, text: str, file: str) -> str:
+        """Keep the transactions of a text, and return the part before them."""
+        (_, schema), *named = _markers.sections(text.removeprefix("\ufeff"), file)
+        _markers.check_spelling(schema, file)
+        if _markers.ordered_lines(schema):
+            raise _misplaced(file or "the schema")
+        self.transactions += [_parsed(name, body, file) for name, body in named]
+        return schema
 
 
 def _check_names(transactions: Sequence[Transaction], settings: Settings) -> None:

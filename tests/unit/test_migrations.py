@@ -6,6 +6,7 @@ import pytest
 
 from pghc._sql import scripts
 from pghc.errors import BadInput
+from pghc.explore import _input
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
 
@@ -360,6 +361,11 @@ def test_a_migration_has_the_settings_that_its_tool_keeps(tmp_path, files, mark,
     saved(tmp_path, {files[0]: f"{mark}\n{PATH}; {ZONE}; set local jit = off; set row_security = off"})
     assert last_settings(tmp_path) == kept
     assert last_settings([tmp_path, "select 1"]) == []
+
+
+def test_explore_reads_a_tools_folder_as_the_loader_does(tmp_path):
+    saved(tmp_path, {"1_a.up.sql": PATH, "2_b.up.sql": "create table item ()"})
+    assert _input.read([tmp_path, {"read": "table shop.item"}]).schema == (scripts.read(tmp_path),)
 
 
 def test_the_empty_search_path_of_a_dump_ends_with_its_migration(tmp_path):
