@@ -56,7 +56,7 @@ class Sequencer:
         prefix = f"{self.path}/n-"
         with suppress(zk.NodeExistsError):  # at its end, ZooKeeper's counter stops
             node = self._ask(lambda: self.zookeeper.create_async(prefix, node_id.encode(), sequence=True), timeout)
-            if 0 < (number := int(node.rpartition("/n-")[2]) + 1) <= _LAST_NUMBER:
+            if 0 < (number := _number_of(node)) <= _LAST_NUMBER:
                 return number
         raise SetupError(f"{self.path} has no number left. Nothing was committed. Begin a new chain and path.")
 
@@ -86,7 +86,7 @@ class Sequencer:
         if ZooKeeper refuses.
         """
         names = self._ask(lambda: self.zookeeper.get_children_async(self.path), timeout)
-        old = [f"{self.path}/{name}" for name in names if name.startswith("n-") and int(name[-10:]) < up_to]
+        old = [f"{self.path}/{name}" for name in names if name.startswith("n-") and _number_of(name) <= up_to]
         for start in range(0, len(old), _FORGET_AT_ONCE):
             paths.delete(self.zookeeper, self.path, old[start : start + _FORGET_AT_ONCE], timeout)
 
@@ -100,3 +100,8 @@ class Sequencer:
 
     def _ask(self, send: Callable[[], Any], timeout: float) -> Any:
         return ask(self.zookeeper, self.path, send, timeout)
+
+
+def _number_of(node: str) -> int:
+    """ZooKeeper counts from 0, and the chain from 1."""
+    return int(node.rpartition("n-")[2]) + 1

@@ -68,7 +68,7 @@ class Writer:
         while (last := last_entry(guard.db)).zk_id < number - 1:
             if guard.waits_in_vain(last):  # sleeps until schema.sql announces an entry, or the patience runs out
                 self._fill(guard, last)  # rule 4
-        if last.zk_id >= number:
+        if last.zk_id >= number:  # another writer has lost patience, and has filled this number
             raise guard.too_late(number)
         return last
 
@@ -90,7 +90,8 @@ class Writer:
         """Rule 4: insert the entry after ``last`` alone, in place of its writer.
 
         A slow writer looks like a dead one, so both may insert the entry at once. Both do so at the owner's primary,
-        whose primary key admits only one of them. If the slow writer loses, its whole transaction fails.
+        whose primary key admits only one of them. If the slow writer loses, its whole transaction fails. So it is
+        safe to fill a number too early, or several at once.
         """
         owner = self.sequencer.owner(last.zk_id + 1, guard.seconds_left())
         if owner is None:
