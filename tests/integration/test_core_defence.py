@@ -202,6 +202,14 @@ def test_a_block_that_changes_columns_and_writes_is_refused_so_no_link_stops(db,
     assert db.settle()
 
 
+def test_a_block_that_only_changes_columns_commits_with_a_warning(db, caplog):
+    for region in db.regions:
+        run(db.writer(region), "alter table note add by_hand int")
+        assert f"{region}: the block changes the columns of public.note in this region only" in caplog.text
+    for region in db.regions:
+        db[region].execute("alter table note drop by_hand")
+
+
 def test_a_block_is_not_blamed_for_what_its_connection_has_written_before(db):
     connection = db.connect(US)
     connection.execute("select pg_stat_force_next_flush()")  # the next regular flush is then a second away

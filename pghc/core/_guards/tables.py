@@ -19,13 +19,15 @@ from ..connections import query
 from ..errors import SetupError
 from .primaries import Primaries
 
+_log = logging.getLogger(__package__.removesuffix("._guards"))
+
 #: How long the other primaries may take to answer, and after how long they are asked again if one did not.
 ASK_SECONDS = 4.0
 RETRY_SECONDS = 60.0
 #: The question must leave the transaction most of its time.
 ASK_SHARE_OF_TIME_LEFT = 1 / 3
 
-#: The tables that this transaction has written, if the chain replicates at all: the columns of `Written`.
+#: The tables that this transaction has written or altered, if the chain replicates at all: the columns of `Written`.
 #: A catalog row of this transaction has the age 0, and one of its savepoints a little less. The lower bound of a
 #: million leaves out old frozen rows, whose age is negative once the transaction ids have wrapped around.
 WRITTEN = """
@@ -62,14 +64,15 @@ select
     end,
     not exists (select publication from published where oid = 'public.chain'::regclass
                 except select publication from published p where p.oid = t.oid),
-    altered
+    altered, has_rows
 from locked t, lateral (select exclusive and exists (
-    select from pg_attribute where attrelid = t.oid and attnum > 0 and age(xmin) between -1000000 and 0)) a (altered)
-where relkind = 'm' or exclusive and new_file and not altered or not current_setting('track_counts')::boolean
+    select from pg_attribute where attrelid = t.oid and attnum > 0 and age(xmin) between -1000000 and 0)) a (altered),
+lateral (select relkind = 'm' or exclusive and new_file and not altered or not current_setting('track_counts')::boolean
     or pg_stat_get_xact_tuples_inserted(oid) + pg_stat_get_xact_tuples_updated(oid)
-        + pg_stat_get_xact_tuples_deleted(oid) > 0
+        + pg_stat_get_xact_tuples_deleted(oid) > 0) r (has_rows)
+where altered or has_rows
 union all
-select 'pg_largeobject', '{pg_largeobject}', 'holds large objects', false, false
+select 'pg_largeobject', '{pg_largeobject}', 'holds large objects', false, false, true
 from unnest('{pg_largeobject, pg_largeobject_metadata}'::regclass[]) t
 having exists (select from links) and sum(pg_stat_get_xact_tuples_inserted(t) + pg_stat_get_xact_tuples_updated(t)
                                           + pg_stat_get_xact_tuples_deleted(t)) > 0"""
@@ -90,6 +93,7 @@ class Written(NamedTuple):
     why_local: str | None
     with_chain: bool  # every publication of the chain has it, so it is meant to replicate
     altered: bool  # in this transaction
+    has_rows: bool  # false if the transaction has only altered it
 
 
 class _Answer(NamedTuple):
@@ -134,9 +138,14 @@ class Tables:
         """Raise `SetupError` for a write that is certainly a mistake, and log one that may be."""
         names = set()
         for written in self._written():
-            if set(written.names).isdisjoint(self._local or ()):
+            if not set(written.names).isdisjoint(self._local or ()):
+                continue
+            if written.has_rows:
                 self._check_here(written)
                 names.update(written.names)
+            elif written.with_chain:  # not refused, because the caller may run this block in every region
+                message = "%s: the block changes the columns of %s in this region only. Use change_schema()."
+                _log.warning(message, self._node_id, written.table)
         self._check_others(names)
 
     def _check_here(self, written: Written) -> None:
@@ -187,4 +196,4 @@ class Tables:
 @cache
 def _warn_once(node_id: str, table: str, why_local: str) -> None:
     message = "%s: %s %s, so its changes stay in this region. If you mean that, name it in Writer(local=...)."
-    logging.getLogger(__package__.removesuffix("._guards")).warning(message, node_id, table, why_local)
+    _log.warning(message, node_id, table, why_local)
