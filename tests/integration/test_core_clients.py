@@ -288,6 +288,11 @@ try:
         connection.cursor().execute("select pg_terminate_backend(pg_backend_pid())")
 except NotCommitted:
     print("not committed")
+try:
+    with ordered(writer), connection.cursor() as cursor:
+        cursor.execute("create temp table t (id int unique initially deferred); insert into t values (1), (1)")
+except IntegrityError:
+    print("refused at the commit")
 """
 
 
@@ -297,7 +302,7 @@ def test_the_recipe_for_django_commits_at_the_end_of_its_block_or_not_at_all(db,
     job = repr((cluster.view(EU).zookeeper_hosts, login, db.writer(EU).sequencer.path, addresses))
     program = [sys.executable, "-c", DJANGO_PROGRAM.replace("RECIPE", DJANGO)]
     done = subprocess.run(program, input=job, capture_output=True, text=True, timeout=200, check=False)
-    assert done.stdout == "2 committed\nautocommit: True\nnot committed\n", done.stderr
+    assert done.stdout == "2 committed\nautocommit: True\nnot committed\nrefused at the commit\n", done.stderr
     assert homes(db, "django%") == ["django first", "django second"]
 
 

@@ -256,7 +256,7 @@ def test_a_migration_runs_in_read_committed_and_the_server_knows_its_time_out(op
     us.add_notice_handler(lambda notice: notices.append(notice.message_primary))
     ddl = """do $$ begin raise notice '%', current_setting('transaction_isolation');
                          raise notice '%', setting from pg_settings where name = 'statement_timeout'; end $$"""
-    change_schema({US: us}, ddl, timeout=100)
+    change_schema({US: us}, ddl, timeout=100, partial=True)
     assert notices[0] == "read committed"
     assert 0 < int(notices[1]) <= 100_000
 
@@ -269,14 +269,14 @@ def expendable(operator):
         pid = db.info.backend_pid
         yield db
     us.execute("select pg_terminate_backend(%s, 60000)", [pid])  # the session holds the origin until it has ended
-    change_schema({US: us}, "select")
+    change_schema({US: us}, "select", partial=True)
     assert is_unchanged(operator)
 
 
 def test_a_migration_keeps_its_time_out_although_the_server_does_not(expendable, monkeypatch):
     monkeypatch.setattr(change, "_migrate", lambda node, *_: node.run("select pg_sleep(30)"))
     with pytest.raises(NotCommitted, match=r"us-east: .* timed out .*Nothing was changed"):
-        change_schema({US: expendable}, "select", timeout=0.1)
+        change_schema({US: expendable}, "select", timeout=0.1, partial=True)
 
 
 def make_fail(monkeypatch, node_id, words):
@@ -292,7 +292,7 @@ def make_fail(monkeypatch, node_id, words):
 def test_a_migration_closes_a_connection_whose_later_writes_would_not_replicate(expendable, monkeypatch):
     with monkeypatch.context() as patch:
         make_fail(patch, US, "pg_replication_origin_session_reset")
-        change_schema({US: expendable}, "select")
+        change_schema({US: expendable}, "select", partial=True)
     assert expendable.closed
 
 
@@ -459,13 +459,30 @@ def test_a_migration_that_loses_a_primary_at_the_commit_is_finished_as_its_error
     with pytest.raises(MaybeCommitted, match=r"failed on eu-west .* succeeded on us-east, ap-south"):
         change_schema(operator.primaries, ddl)
     with operator.connect(EU) as again:
-        change_schema({EU: again}, ddl)
+        change_schema({EU: again}, ddl, partial=True)
         primaries = operator.primaries | {EU: again}
         for problem in check_setup(primaries).problems:
             for statement in problem.repair:
                 primaries[problem.node].execute(statement)
     operator.run(EU, "insert into late values (2)")
     assert everywhere(operator, "select id from late order by id") == [(1,), (2,)]
+
+
+def test_a_migration_that_leaves_out_a_primary_is_refused(operator):
+    two = {node_id: operator.primaries[node_id] for node_id in (US, EU)}
+    with pytest.raises(SetupError, match=r"show 3 primaries, but change_schema\(\) got 2"):
+        change_schema(two, "alter table account add added int")
+    assert is_unchanged(operator)
+
+
+def test_a_migration_leaves_the_connections_their_settings_and_says_that_it_has_committed(operator):
+    us = operator.primaries[US]
+    us.execute("set work_mem = '7MB'; load 'plpgsql'")
+    before = us.execute("show all").fetchall()
+    ddl = """set search_path = ''; set session_replication_role = replica; set work_mem = '1MB'; set lock_timeout = 900;
+             set default_transaction_isolation = serializable"""
+    assert str(change_schema(operator.primaries, ddl)).startswith("The change is committed.")
+    assert us.execute("show all").fetchall() == before
 
 
 DJANGO_PROJECT = """
@@ -477,55 +494,96 @@ from order import Sequencer, Writer
 zookeeper_port, *ports = sys.argv[1:]
 ports = dict(zip(["us-east", "eu-west", "ap-south"], ports))
 database = {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "PORT": ports["eu-west"]}
-apps = ["django.contrib.contenttypes", "django.contrib.auth", "library"]
+database["OPTIONS"] = {"assume_role": "librarian"}
+apps = ["django.contrib.contenttypes", "django.contrib.auth", "django.contrib.sites", "library"]
 settings.configure(DATABASES={"default": database}, INSTALLED_APPS=apps)
 django.setup()
 def connect(node_id):
-    return psycopg.connect(port=ports[node_id], autocommit=True)
+    return psycopg.connect(port=ports[node_id], autocommit=True, options="-c timezone=Europe/Berlin")
+primaries = {node_id: connect(node_id) for node_id in ports}
 zookeeper = KazooClient(f"127.0.0.1:{zookeeper_port}")
 zookeeper.start(60)
 writer = Writer(Sequencer(zookeeper, "/shop/order"), "eu-west", connect, local=[], timeout=200, idle_timeout=200)
-RECIPES
-for _ in range(2):
-    migrate({node_id: connect(node_id) for node_id in ports}, writer)
 """
 DJANGO_MIGRATION = """
 import uuid
+from django.contrib.postgres.operations import RemoveIndexConcurrently
 from django.db import migrations, models
 
 def add_book(apps, editor):
-    apps.get_model("library", "Book").objects.create(code=uuid.uuid4())
+    apps.get_model("library", "Book").objects.create(code=uuid.uuid4(), bought="2024-03-01 23:30Z")
     apps.get_model("contenttypes", "ContentType").objects.create(app_label="library", model="book")
 
+def to_cents(apps, editor):
+    apps.get_model("library", "Volume").objects.update(price=models.F("price") * 100)
+
 class Migration(migrations.Migration):
-    dependencies = [("contenttypes", "0002_remove_content_type_name")]
-    operations = [
-        migrations.CreateModel("Book", [("id", models.BigAutoField(primary_key=True)), ("code", models.UUIDField())]),
-        migrations.RunPython(add_book),
-        migrations.AddField("Book", "title", models.TextField(null=True)),
-        migrations.AlterField("Book", "title", models.TextField(default="Untitled")),
-        migrations.AddField("Book", "shelf", models.IntegerField(null=True, unique=True)),
-        migrations.AlterField("Book", "shelf", models.IntegerField(null=True)),
-        migrations.RenameModel("Book", "Volume"),
-    ]
+    dependencies = [{after}]
+    operations = [{operations}]
 """
+FIRST_OPERATIONS = """
+    migrations.CreateModel("Book", [("id", models.BigAutoField(primary_key=True)), ("code", models.UUIDField())]),
+    migrations.AddField("Book", "bought", models.DateTimeField(null=True)),
+    migrations.RunPython(add_book),
+    migrations.AlterField("Book", "bought", models.DateField()),
+    migrations.AddField("Book", "title", models.TextField(null=True)),
+    migrations.AlterField("Book", "title", models.TextField(default="Untitled")),
+    migrations.AddField("Book", "shelf", models.IntegerField(null=True, unique=True)),
+    migrations.AlterField("Book", "shelf", models.IntegerField(null=True)),
+    migrations.RenameModel("Book", "Volume"),
+"""
+DJANGO_MODULE = (ROOT / "examples/django/regions.py").read_text()
+DJANGO_SECTION = (ROOT / "docs/services.md").read_text().partition("## Django")[2]
+ORDERED_RECIPE, MIGRATE_RECIPE = re.findall(r"(?ms)^```python\n(.*?)^```", DJANGO_SECTION)
+
+
+class DjangoProject:
+    """A project with the app "library". Django has an ordinary role and UTC, and the superuser has Berlin's time."""
+
+    def __init__(self, servers):
+        self.servers = servers
+        self.folder = servers.project / "library/migrations"
+
+    def write(self, name, operations, after=("library", "0001_initial")):
+        path = self.folder / f"{name}.py"
+        path.write_text(DJANGO_MIGRATION.format(after=after, operations=operations))
+        return path
+
+    def migrate(self):
+        """The error's text, which is empty after success."""
+        ports = [self.servers.ports[port] for port in ("2181", "5501", "5502", "5503")]
+        shutil.rmtree(self.folder / "__pycache__", ignore_errors=True)
+        program = [sys.executable, "-c", DJANGO_PROJECT + MIGRATE_RECIPE, *ports]
+        options = {"cwd": self.servers.project, "env": self.servers.login, "capture_output": True, "text": True}
+        done = subprocess.run(program, **options, timeout=500, check=False)
+        return f"exit code {done.returncode}: {done.stderr}" if done.returncode else ""
+
+
+@pytest.fixture
+def project(servers, operator):
+    """The first test that uses it runs the first migrations."""
+    project = DjangoProject(servers)
+    if not project.folder.exists():
+        project.folder.mkdir(parents=True)
+        for name in ("__init__.py", "../__init__.py"):
+            (project.folder / name).touch()
+        (servers.project / "regions.py").write_text(DJANGO_MODULE.replace("from pghc.core", "from order"))
+        for db in operator.primaries.values():
+            db.execute("create role librarian; grant create on schema public to librarian")
+            db.execute("grant select, insert on chain to librarian")
+        project.write("0001_initial", FIRST_OPERATIONS, after=("contenttypes", "0002_remove_content_type_name"))
+        assert project.migrate() == ""
+    return project
+
+
+def test_the_manual_and_the_module_for_django_have_the_same_transaction():
+    assert ORDERED_RECIPE.split("def ordered(writer):")[1] in DJANGO_MODULE
 
 
 @pytest.mark.slow
-def test_the_recipe_migrates_a_new_django_project_with_its_data_and_content_types(servers, operator):
-    folder = servers.project / "library/migrations"
-    folder.mkdir(parents=True)
-    for name in ("__init__.py", "../__init__.py"):
-        (folder / name).touch()
-    (folder / "0001_initial.py").write_text(DJANGO_MIGRATION)
-    section = (ROOT / "docs/services.md").read_text().partition("## Django")[2]
-    recipes = "".join(re.findall(r"(?ms)^```python\n(.*?)^```", section))
-    ports = [servers.ports[port] for port in ("2181", "5501", "5502", "5503")]
-    program = [sys.executable, "-c", DJANGO_PROJECT.replace("RECIPES", recipes), *ports]
-    done = subprocess.run(program, cwd=servers.project, env=servers.login, capture_output=True, text=True, timeout=280)
-    assert done.returncode == 0, done.stderr
-    [(_, title)] = everywhere(operator, "select code, title from library_volume")
-    assert title == "Untitled"
+def test_the_recipe_migrates_a_new_django_project_with_its_data_and_content_types(project, operator):
+    [(_, title, bought)] = everywhere(operator, "select code, title, bought::text from library_volume")
+    assert (title, bought) == ("Untitled", "2024-03-01")
     constraints = "select conname from pg_constraint where conrelid = 'library_volume'::regclass and contype = 'u'"
     content_types = "select model from django_content_type where app_label = 'library'"
     assert everywhere(operator, f"{constraints} union all {content_types}") == [("volume",)]
@@ -534,6 +592,38 @@ def test_the_recipe_migrates_a_new_django_project_with_its_data_and_content_type
     assert everywhere(operator, f"{permissions} where codename = 'add_user'") == [("user",)]
     report = check_setup(operator.primaries)
     assert report, str(report)
+
+
+@pytest.mark.slow
+def test_django_migrations_that_cannot_run_are_refused_before_the_first_is_applied(project, operator, stack):
+    adding = 'migrations.AddField("Volume", "added", models.TextField(null=True))'
+    stack.callback(project.write("0002_mine", f'{adding}, RemoveIndexConcurrently("Volume", "old")').unlink)
+    assert "changes an index concurrently" in project.migrate()
+    stack.callback(project.write("0002_yours", adding).unlink)
+    assert "Migrations conflict" in project.migrate()
+    assert is_unchanged(operator)
+
+
+@pytest.mark.slow
+def test_a_django_migration_that_stops_midway_continues_without_repeating_a_part(project, operator):
+    start = 'migrations.AddField("Volume", "price", models.IntegerField(default=5)), migrations.RunPython(to_cents)'
+    ddl = "'alter table library_volume alter price type int using price + 1'"
+    project.write("0002_price", f"{start}, migrations.RunPython(lambda apps, editor: editor.execute({ddl}))")
+    error = project.migrate()
+    assert "Python code has run DDL" in error
+    assert "Earlier steps stay committed" in error
+
+    project.write("0002_price", start.replace("default=5", "default=6"))
+    assert "was edited after its first operations had been committed" in project.migrate()
+
+    project.write("0002_price", f'{start}, migrations.RunSQL({ddl}), migrations.RenameField("Volume", "price", "cost")')
+    stray = "insert into migration_progress values ('as after a failed commit', 0, '')"
+    change_schema({AP: operator.primaries[AP]}, stray, partial=True)
+    assert "migration_progress would differ" in project.migrate()
+
+    change_schema(operator.primaries, "delete from migration_progress where operation = ''")
+    assert project.migrate() == ""
+    assert everywhere(operator, "select cost, exists (table migration_progress) from library_volume") == [(501, False)]
 
 
 @pytest.mark.parametrize("restored", [0, 1])

@@ -19,7 +19,7 @@ from ..checks import _FLUSH_AT_COMMIT, _cut_off, check_table
 from ..errors import MaybeCommitted, NotCommitted, SetupError
 from .catalog import LAB_SCHEMA, SAME_TEXT_EVERYWHERE, literal, milliseconds
 from .check import check_arguments, check_setup
-from .report import Problem, Report, first_line, listed
+from .report import Problem, Report, ReportAfterChange, first_line, listed
 
 Connection = psycopg.Connection[Any]
 
@@ -42,6 +42,10 @@ UNDO = re.compile(
 
 #: One name per database, so that a second change_schema() cannot begin while the first one runs.
 ORIGIN = "select 'pghc_change_schema_' || oid from pg_database where datname = current_database()"
+
+#: The settings that a session can change for longer than a transaction.
+SETTINGS = """select name, setting from pg_settings
+    where context in ('user', 'superuser') and 'NO_RESET' <> all (pg_settings_get_flags(name))"""
 
 LAST_ENTRY = "select coalesce(max(zk_id), 0) from public.chain"
 
@@ -91,12 +95,14 @@ def change_schema(
     *,
     timeout: float = 600.0,
     lock_timeout: float = 5.0,
+    partial: bool = False,
 ) -> Report:
     """Run ``ddl`` on all ``primaries`` or on none, and refresh their subscriptions. Returns `check_setup`'s report.
 
     ``primaries`` has a superuser's connection in autocommit for each node_id. ``ddl`` is SQL, or a list of such texts.
     It may change rows if all primaries get the same ones, except in the ``local`` tables. ``timeout`` limits the whole
-    change, and ``lock_timeout`` each wait for a lock, in seconds.
+    change, and ``lock_timeout`` each wait for a lock, in seconds. ``partial``: the primaries that are not given have
+    the change already.
 
     An error of the SQL is raised as it is. Then nothing was changed, as after `SetupError` and `NotCommitted`.
     `MaybeCommitted` names the primaries whose commit is in doubt.
@@ -111,6 +117,9 @@ def change_schema(
             with _explained(node):
                 stack.enter_context(_cut_off(node.db, timeout + 1))  # after the server's own time-out
                 _check_primary(node)
+                if not partial:
+                    _check_none_is_left_out(node, len(nodes))
+                stack.callback(_restore_settings, node, node.run(SETTINGS))
                 stack.enter_context(_not_replicated(node))
                 stack.callback(_roll_back, node)
         entry = _begin_at_one_entry(nodes, deadline, lock_timeout)
@@ -129,7 +138,7 @@ def change_schema(
         if new_tables:
             problems += _early_writers(nodes, entry, new_tables)
     report = check_setup(primaries, local=local)
-    return Report(report.nodes, (*problems, *report.problems))
+    return ReportAfterChange(report.nodes, (*problems, *report.problems))
 
 
 def _scripts(ddl: object) -> list[str]:
@@ -163,6 +172,13 @@ def _check_primary(node: Node) -> None:
         if not is_usable:
             what = f"{node.name}: the subscription {subscription} is disabled, or lacks origin = none"
             raise SetupError(f"{what}. {UNCHANGED}. Run the repairs of check_setup() first.")
+
+
+def _check_none_is_left_out(node: Node, given: int) -> None:
+    expected = 1 + len(node.run(SUBSCRIPTIONS))
+    if given < expected:
+        what = f"{node.name}: its subscriptions show {expected} primaries, but change_schema() got {given}"
+        raise SetupError(f"{what}. {UNCHANGED}. Give it every primary. If you have, run check_setup().")
 
 
 @contextmanager
@@ -200,6 +216,15 @@ def _not_replicated(node: Node) -> Iterator[None]:
             node.db.close()  # later writes on this connection would not replicate
         with suppress(psycopg.Error):  # the next change uses it again
             node.run(f"select pg_replication_origin_drop({origin})")
+
+
+def _restore_settings(node: Node, before: list[TupleRow]) -> None:
+    """A SET of the migration must not outlast it. For example, session_replication_role turns off foreign keys."""
+    try:
+        for name, value in set(before).difference(node.run(SETTINGS)):
+            node.run(f"select set_config({literal(name)}, {literal(value)}, false)")
+    except psycopg.Error:
+        node.db.close()
 
 
 def _roll_back(node: Node) -> None:
@@ -309,8 +334,8 @@ def _commit(nodes: list[Node]) -> None:
 def _half_committed(what: str, committed: list[str]) -> str:
     return (
         f"The commit {what}, and succeeded on {listed(committed) or 'no other primary'}. "
-        "Keep the writers stopped. Call change_schema() with only the primaries that lack the change, and then "
-        "run the repairs of check_setup() with all."
+        "Keep the writers stopped. Call change_schema() with partial=True and only the primaries that lack the "
+        "change, and then run the repairs of check_setup() with all."
     )
 
 

@@ -225,7 +225,8 @@ def _columns(primaries: Sequence[Primary], table: str) -> Iterator[Problem]:
         subject = f"The column {shown.name} ({shown.type}{_not_null(shown)}) of {table}"
         if not own:
             add = f"alter table {table} add column {_column_definition(usual)}"
-            yield mismatch.problem(subject, *_create_sequences(mismatch.other, [usual]), add)
+            advice = "Run your migration here. The repair copies no values, so a later update can erase them there."
+            yield mismatch.problem(subject, *_create_sequences(mismatch.other, [usual]), add, advice=advice)
         elif _formula(own) != _formula(usual):
             yield mismatch.problem(subject, advice="Run the migration that generates it in the same way.")
         else:

@@ -45,6 +45,13 @@ class Report:
         return "\n\n".join(paragraphs)
 
 
+class ReportAfterChange(Report):
+    """Its problems must not read as if the migration had failed."""
+
+    def __repr__(self) -> str:
+        return f"The change is committed. {super().__repr__()}"
+
+
 def listed(names: Iterable[str]) -> str:
     return ", ".join(names)
 
