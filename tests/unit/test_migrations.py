@@ -392,6 +392,13 @@ def test_liquibase_puts_public_first_after_a_changeset_that_sets_the_search_path
     assert "'public, ' ||" in sql(f"--liquibase formatted sql\n--changeset a:1\n{PATH}")[-1]
 
 
+def test_an_include_that_may_mean_two_files_gives_a_warning(tmp_path):
+    changelog = '<databaseChangeLog><include file="rows.sql"/></databaseChangeLog>'
+    saved(tmp_path, {"db/changelog.xml": changelog, "db/rows.sql": "select 1", "rows.sql": "select 2"})
+    with pytest.warns(UserWarning, match="db/rows.sql is loaded, but Liquibase's search path may lead to"):
+        scripts.read(tmp_path / "db/changelog.xml")
+
+
 def test_a_sql_file_runs_in_each_changeset_that_names_it(tmp_path):
     changelog = """<databaseChangeLog><changeSet id="1"><sqlFile path="view.sql"></sqlFile></changeSet>
         <changeSet id="2" runInTransaction="false"><sqlFile path="view.sql"/></changeSet></databaseChangeLog>"""

@@ -266,7 +266,12 @@ def _found(name: str, changelog: Path, *, is_beside: bool) -> Path:
     """Liquibase has a search path, which usually holds a folder above the changelog."""
     relative = re.sub(r"^(?:classpath\*?:)?/*", "", name.replace("\\", "/"))
     folders = [changelog.parent] if is_beside else [changelog.parent, *changelog.absolute().parent.parents]
-    for folder in folders:
-        if (folder / relative).exists():
-            return folder / relative
-    raise BadInput(f"{changelog} includes {name}, but there is no such file", "Correct its path.")
+    candidates = [folder / relative for folder in folders if (folder / relative).exists()]
+    if not candidates:
+        raise BadInput(f"{changelog} includes {name}, but there is no such file", "Correct its path.")
+    nearest, *others = candidates
+    for other in others:
+        if not other.samefile(nearest):
+            what = f"{changelog} includes {name}. {nearest} is loaded, but Liquibase's search path may lead to {other}."
+            warnings.warn(what, stacklevel=2)
+    return nearest
