@@ -480,9 +480,10 @@ def test_a_migration_leaves_the_connections_their_settings_and_says_that_it_has_
     us.execute("set work_mem = '7MB'; load 'plpgsql'")
     before = us.execute("show all").fetchall()
     ddl = """set search_path = ''; set session_replication_role = replica; set work_mem = '1MB'; set lock_timeout = 900;
-             set default_transaction_isolation = serializable"""
+             set default_transaction_isolation = serializable; set session authorization pg_monitor"""
     assert str(change_schema(operator.primaries, ddl)).startswith("The change is committed.")
     assert us.execute("show all").fetchall() == before
+    assert us.execute("select session_user").fetchone() == (us.info.user,)
 
 
 DJANGO_PROJECT = """
@@ -495,7 +496,7 @@ zookeeper_port, *ports = sys.argv[1:]
 ports = dict(zip(["us-east", "eu-west", "ap-south"], ports))
 database = {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "PORT": ports["eu-west"]}
 database["OPTIONS"] = {"assume_role": "librarian"}
-apps = ["django.contrib.contenttypes", "django.contrib.auth", "django.contrib.sites", "library"]
+apps = [f"django.contrib.{app}" for app in ("contenttypes", "auth", "sites", "postgres")] + ["library"]
 settings.configure(DATABASES={"default": database}, INSTALLED_APPS=apps)
 django.setup()
 def connect(node_id):
@@ -507,10 +508,11 @@ writer = Writer(Sequencer(zookeeper, "/shop/order"), "eu-west", connect, local=[
 """
 DJANGO_MIGRATION = """
 import uuid
-from django.contrib.postgres.operations import RemoveIndexConcurrently
+from django.contrib.postgres.operations import HStoreExtension, RemoveIndexConcurrently
 from django.db import migrations, models
 
 def add_book(apps, editor):
+    assert editor.connection.cursor().execute("select 'a=>1'::hstore").fetchone()[0] == dict(a="1")
     apps.get_model("library", "Book").objects.create(code=uuid.uuid4(), bought="2024-03-01 23:30Z")
     apps.get_model("contenttypes", "ContentType").objects.create(app_label="library", model="book")
 
@@ -522,6 +524,7 @@ class Migration(migrations.Migration):
     operations = [{operations}]
 """
 FIRST_OPERATIONS = """
+    HStoreExtension(),
     migrations.CreateModel("Book", [("id", models.BigAutoField(primary_key=True)), ("code", models.UUIDField())]),
     migrations.AddField("Book", "bought", models.DateTimeField(null=True)),
     migrations.RunPython(add_book),
@@ -531,6 +534,16 @@ FIRST_OPERATIONS = """
     migrations.AddField("Book", "shelf", models.IntegerField(null=True, unique=True)),
     migrations.AlterField("Book", "shelf", models.IntegerField(null=True)),
     migrations.RenameModel("Book", "Volume"),
+"""
+DIE_AFTER_ONE_COMMIT = """
+import os
+from order._setup import change
+def commit_or_die(nodes, commit=change._commit):
+    if nodes[0].run("select 1 from pg_attribute where attname = 'cost'"):
+        commit(nodes[:1])
+        os._exit(9)
+    commit(nodes)
+change._commit = commit_or_die
 """
 DJANGO_MODULE = (ROOT / "examples/django/regions.py").read_text()
 DJANGO_SECTION = (ROOT / "docs/services.md").read_text().partition("## Django")[2]
@@ -549,11 +562,11 @@ class DjangoProject:
         path.write_text(DJANGO_MIGRATION.format(after=after, operations=operations))
         return path
 
-    def migrate(self):
+    def migrate(self, prelude=""):
         """The error's text, which is empty after success."""
         ports = [self.servers.ports[port] for port in ("2181", "5501", "5502", "5503")]
         shutil.rmtree(self.folder / "__pycache__", ignore_errors=True)
-        program = [sys.executable, "-c", DJANGO_PROJECT + MIGRATE_RECIPE, *ports]
+        program = [sys.executable, "-c", DJANGO_PROJECT + prelude + MIGRATE_RECIPE, *ports]
         options = {"cwd": self.servers.project, "env": self.servers.login, "capture_output": True, "text": True}
         done = subprocess.run(program, **options, timeout=500, check=False)
         return f"exit code {done.returncode}: {done.stderr}" if done.returncode else ""
@@ -570,7 +583,7 @@ def project(servers, operator):
         (servers.project / "regions.py").write_text(DJANGO_MODULE.replace("from pghc.core", "from order"))
         for db in operator.primaries.values():
             db.execute("create role librarian; grant create on schema public to librarian")
-            db.execute("grant select, insert on chain to librarian")
+            db.execute("grant select, insert on chain to librarian; grant create on database postgres to librarian")
         project.write("0001_initial", FIRST_OPERATIONS, after=("contenttypes", "0002_remove_content_type_name"))
         assert project.migrate() == ""
     return project
@@ -595,10 +608,17 @@ def test_the_recipe_migrates_a_new_django_project_with_its_data_and_content_type
 
 
 @pytest.mark.slow
-def test_django_migrations_that_cannot_run_are_refused_before_the_first_is_applied(project, operator, stack):
+def test_django_migrations_that_cannot_run_are_refused_and_change_nothing(project, operator, stack):
     adding = 'migrations.AddField("Volume", "added", models.TextField(null=True))'
     stack.callback(project.write("0002_mine", f'{adding}, RemoveIndexConcurrently("Volume", "old")').unlink)
     assert "changes an index concurrently" in project.migrate()
+    project.write("0002_mine", f"{adding}, migrations.SeparateDatabaseAndState([migrations.RunPython(to_cents)])")
+    assert "Python code inside SeparateDatabaseAndState" in project.migrate()
+    path = project.write("0002_mine", adding)
+    path.write_text(path.read_text() + "    def apply(self, state, editor): return state")
+    assert "has its own apply()" in project.migrate()
+    project.write("0002_mine", f'migrations.RunSQL("alter table library_volume add added int; commit"), {adding}')
+    assert "transaction commands" in project.migrate()
     stack.callback(project.write("0002_yours", adding).unlink)
     assert "Migrations conflict" in project.migrate()
     assert is_unchanged(operator)
@@ -613,15 +633,17 @@ def test_a_django_migration_that_stops_midway_continues_without_repeating_a_part
     assert "Python code has run DDL" in error
     assert "Earlier steps stay committed" in error
 
-    project.write("0002_price", start.replace("default=5", "default=6"))
-    assert "was edited after its first operations had been committed" in project.migrate()
+    edited = project.write("0002_price", start.replace("default=5", "default=6"))
+    assert "no longer begins with the operations that are committed" in project.migrate()
+    renamed = edited.rename(edited.with_stem("0002_cents"))
+    assert "0002_price is half applied" in project.migrate()
+    renamed.unlink()
 
     project.write("0002_price", f'{start}, migrations.RunSQL({ddl}), migrations.RenameField("Volume", "price", "cost")')
-    stray = "insert into migration_progress values ('as after a failed commit', 0, '')"
-    change_schema({AP: operator.primaries[AP]}, stray, partial=True)
-    assert "migration_progress would differ" in project.migrate()
+    assert project.migrate(DIE_AFTER_ONE_COMMIT).startswith("exit code 9")
+    column = "select from pg_attribute where attname = 'cost'"
+    assert [db.execute(column).rowcount for db in operator.primaries.values()] == [1, 0, 0]
 
-    change_schema(operator.primaries, "delete from migration_progress where operation = ''")
     assert project.migrate() == ""
     assert everywhere(operator, "select cost, exists (table migration_progress) from library_volume") == [(501, False)]
 

@@ -273,7 +273,7 @@ def _migrate(node: Node, scripts: list[str], deadline: float) -> None:
 
     They run in PL/pgSQL's EXECUTE, so that Postgres itself refuses a COMMIT among their statements.
     """
-    [(role,)] = node.run("select current_setting('role')")
+    [(user, role)] = node.run("select session_user::text, current_setting('role')")
     for script in scripts:
         node.run(f"set local statement_timeout = {milliseconds(deadline - time.monotonic())}")
         try:
@@ -285,6 +285,7 @@ def _migrate(node: Node, scripts: list[str], deadline: float) -> None:
             advice = "BEGIN and COMMIT may only enclose a whole text, so give several migrations as a list"
             raise SetupError(f"{what}. {UNCHANGED}. {advice}.") from error
     node.run("set constraints all immediate")  # a deferred one must not fail after another primary has committed
+    node.run(f"set session authorization {literal(user)}")
     node.run(f"select set_config('role', {literal(role)}, false)")  # the steps after a SET ROLE need the superuser
 
 
