@@ -89,6 +89,7 @@ def migrate(primaries: Primaries, writer: Writer, local: Collection[str] = ()) -
         regions.accept(check_setup(primaries, local=local))  # loaddata and django.contrib.sites reset sequences
     except BaseException as error:
         error.add_note("This concerns the last step. Earlier steps stay committed, and the next migrate skips them.")
+        error.add_note("To continue, call migrate again. SQL that you run with change_schema yourself would run twice.")
         raise
 
 
@@ -187,7 +188,7 @@ def _check_operations(migration: Migration, operations: list[Operation]) -> None
 
 
 def _refusal(what: str, remedy: str) -> SetupError:
-    return SetupError(f"{what}. No migration was begun. {remedy}.")
+    return SetupError(f"{what}. This call started no migration. {remedy}.")
 
 
 def _apply_in_parts(regions: _Regions, migration: Migration, state: ProjectState) -> None:
