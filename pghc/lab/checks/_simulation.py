@@ -91,7 +91,8 @@ class _Trial:
         if not counts["leaders"]:
             raise Wrong('No server ever had the role "leader", so the elections could not be judged.')
         runs = f"{len(self.seeds):,} runs" if len(self.seeds) > 1 else f"the run of seed {self.seed}"
-        sizes = " or ".join(map(str, sorted({self._size(seed) for seed in self.seeds})))
+        *smaller, largest = map(str, sorted({self._size(seed) for seed in self.seeds}))
+        sizes = f"{', '.join(smaller)} or {largest}" if smaller else largest
         return (
             f"No failure in {runs} with {sizes} servers. Tried: {counts['leaders']:,} elected leaders, "
             f"{counts['restart']:,} restarts, {counts['repeat']:,} repeated messages besides lost and late ones, "

@@ -92,7 +92,7 @@ def test_a_mistake_is_red_and_drawn(lesson, change, server, options):
 @pytest.mark.parametrize("server", ["Reading", "Pinging", "Snapshotting"])
 def test_a_right_server_is_green(lesson, server, runs):
     result = checks.raft_simulation(lesson()[server], sizes=[3, 4, 5], reads=server != "Snapshotting", runs=runs)
-    assert result.text.startswith(f"No failure in {runs:,} runs with 3 or 4 or 5 servers"), result
+    assert result.text.startswith(f"No failure in {runs:,} runs with 3, 4 or 5 servers"), result
 
 
 def test_two_leaders_of_a_term_are_named(lesson):
