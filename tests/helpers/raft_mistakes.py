@@ -50,6 +50,12 @@ CLASSIC = {
     ),
     "appends a retry again": ('if all(entry["request"] != request for entry in self.log):', "if True:"),
     "never backs up": ("self.before[sender] = before // 2", "pass"),
+    "saves its log only when the length changes": (
+        f"self.disk.save({SAVED})",
+        f"""if (state := (self.term, self.voted_for, len(self.log))) != getattr(self, "saved", None):
+            self.saved = state
+            self.disk.save({SAVED})""",
+    ),
     "sends before it saves": (
         f'self.disk.save({SAVED})\n        self.network(receiver, {{"kind": kind, "term": self.term, **content}})',
         f'self.network(receiver, {{"kind": kind, "term": self.term, **content}})\n        self.disk.save({SAVED})',
@@ -71,6 +77,10 @@ READS = {
     "waits for an older entry": ("self.reads.append((len(self.log),", "self.reads.append((len(self.log) - 1,"),
     "counts its whole log": ("len(self.numbered())", 'sum(bool(e["request"]) for e in self.log)'),
     "counts blank entries": ("len(self.numbered())", "self.commit"),
+    "shares the entry of an earlier read": (
+        "self.reads.append((len(self.log),",
+        "self.reads.append((self.reads[-1][0] if self.reads else len(self.log),",
+    ),
     "never answers": ("while self.reads and", "while False and"),
 }
 PINGED_READS = {
@@ -80,6 +90,10 @@ PINGED_READS = {
     "takes the reply to another read": (
         "def on_pong(self, sender, request):",
         'def on_pong(self, sender, request):\n        request = max(getattr(self, "asked", []), default=None)',
+    ),
+    "answers all reads after the round of one": (
+        "del self.asked[request]\n",
+        "asked, self.asked = self.asked, {}\n                for request in asked:\n    ",
     ),
     "takes any stored for a reply": (
         "def on_ping(",
@@ -91,6 +105,9 @@ PINGED_READS = {
     def on_ping(""",
     ),
 }
+
+#: In the server with snapshots. It sends one entry at a time, so the run of the paper's Figure 8 can happen.
+SNAPSHOTS = {"commits an entry of an older term by counting": (" and self.term_at(shared) == self.term", "")}
 
 #: A right answer that reads without an entry.
 PINGS = """

@@ -2,15 +2,20 @@
 
 Evenly random steps would rarely elect a leader. So a run has episodes, in which one server tries to lead with a few
 partners. Each run also has its own mix of faults, because frequent restarts would hide a mistake that needs none.
+
+An episode mostly finishes its work. So some runs are duels, in which two leaders interrupt each other's work.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from random import Random
 from typing import NamedTuple
 
 #: The share of the runs that end by watching an idle leader, which takes many heartbeats.
 _IDLE = 0.05
+#: The share of the runs that are duels.
+_DUELS = 0.2
 #: A run picks one weight for each kind of step.
 _WEIGHTS = {
     "alarm": (0, 1, 2),
@@ -34,7 +39,70 @@ class Step(NamedTuple):
 
 
 def random_steps(seed: int, names: str, *, reads: bool) -> list[Step]:
+    chance = Random(f"duel {seed}")  # noqa: S311 (no secret)
+    if chance.random() < _DUELS:
+        return _Duel(chance, names, reads=reads).run()
     return _Generator(seed, names, reads=reads).run()
+
+
+class _Duel:
+    """Two servers lead in turn, and each turn stops halfway. Then the deposed one gets its late replies."""
+
+    def __init__(self, chance: Random, names: str, *, reads: bool) -> None:
+        self._chance = chance
+        self._names = names
+        self._reads = reads
+
+    def run(self) -> list[Step]:
+        main, rival, *others = self._chance.sample(self._names, len(self._names))
+        count = len(self._names) // 2
+        steps: list[Step] = []
+        turns = self._chance.choice([2, 3] if self._reads else [3])
+        for turn in range(1, turns + 1):
+            voters = others[:count]
+            if turn == turns:  # a bare quorum, or one server less
+                followers = self._chance.choice([voters, [rival, *voters[:-1]], voters[1:] or [rival]])
+            elif turns == 2:  # the rival has all entries, so it can win
+                followers = [rival, *voters]
+            elif turn == 1:  # no quorum, so the logs diverge
+                followers = voters[:-1]
+            else:  # no quorum either, but it may overwrite the rival's log
+                followers = self._chance.choice([voters, [rival, *voters]])[: count - 1]
+            steps += self._elect(main, rival, voters, announce=turn < turns)
+            steps += self._work(main, followers)
+            main, rival = rival, main
+            others.reverse()  # the two quorums share as few servers as possible
+        steps += self._resume(main, others[:count])
+        others.sort(key=followers.__contains__)  # servers that missed the last turn expose a lost entry
+        survivors = [main, *others[:count]]
+        steps += [Step("restart", name) for name in survivors if self._chance.random() < 0.7]
+        return [*steps, Step("calm", "".join(sorted(survivors)))]
+
+    def _elect(self, main: str, rival: str, voters: list[str], *, announce: bool) -> Iterator[Step]:
+        yield Step("campaign", main)
+        if announce:  # a leader campaigns again only after it has heard of a higher term
+            yield Step("deliver", main + rival, -1)
+        yield from self._round_trips(main, voters)
+
+    def _work(self, main: str, followers: list[str]) -> Iterator[Step]:
+        for _ in range(self._chance.choice([0, 1, 1, 5])):
+            yield Step("request", main)
+        yield Step("retry", main)
+        for _ in range(self._chance.randint(1, 6)):  # perhaps too few to copy the whole log
+            yield Step("alarm", main)
+            yield from self._round_trips(main, followers)
+        if self._reads:
+            yield Step("read", main)
+            yield from (Step("deliver", main + follower, -1) for follower in followers)
+
+    def _resume(self, deposed: str, voters: list[str]) -> Iterator[Step]:
+        yield Step("read" if self._reads else "retry", deposed, -1)
+        yield from (Step("deliver", voter + deposed, -1) for voter in voters)
+
+    def _round_trips(self, main: str, partners: list[str]) -> Iterator[Step]:
+        for partner in partners:
+            yield Step("deliver", main + partner, -1)
+            yield Step("deliver", partner + main, -1)
 
 
 class _Generator:

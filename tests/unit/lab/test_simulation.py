@@ -62,6 +62,7 @@ QUICK = (
     "half of the votes",
     "counts its whole log",
     "takes any stored for a reply",
+    "shares the entry of an earlier read",
 )
 
 
@@ -74,6 +75,7 @@ def all_mistakes():
         (of_five | mistakes.QUORUMS, "AnySize", {"sizes": [3, 4, 5]}),
         (mistakes.READS, "Reading", {"sizes": [3, 5], "reads": True}),
         (mistakes.PINGED_READS, "Pinging", {"sizes": [3, 5], "reads": True}),
+        (mistakes.SNAPSHOTS, "Snapshotting", {"sizes": [3, 5]}),
     ]:
         for name, change in group.items():
             yield pytest.param(change, server, options, id=name, marks=[] if name in QUICK else [exhaustive])
