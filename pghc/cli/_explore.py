@@ -7,6 +7,7 @@ import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import typer
@@ -34,11 +35,11 @@ def run(exploration: Exploration, *, replays: bool, json: bool, everything: bool
     terminal.note(f"Running {exploration.orders:,} schedules: {exploration.scope}.")
     with _showing_progress(exploration.orders) as (begins, played):
         summary = exploration.run(begins, played)
-        paragraphs = list(Page(summary, everything=everything, replays=replays).paragraphs())
-    if json:
-        terminal.put_json(as_json(summary, replays=replays))
-    else:
-        _put_all(paragraphs)
+        if json:  # the analysis is lazy, and a large one needs the progress bar, too
+            put = partial(terminal.put_json, as_json(summary, replays=replays))
+        else:
+            put = partial(_put_all, list(Page(summary, everything=everything, replays=replays).paragraphs()))
+    put()
     if html:
         try:
             html.write_text(html_page(summary), encoding="utf-8")

@@ -6,7 +6,8 @@ import logging
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from itertools import combinations_with_replacement
 from math import comb
 
@@ -143,6 +144,7 @@ class Exploration:
     triples: bool = False
     ranges: bool = False
     timeout: float = TIMEOUT
+    began: datetime = field(default_factory=lambda: datetime.now(UTC))
 
     def __post_init__(self) -> None:
         count = len(self.given.transactions)
@@ -320,6 +322,7 @@ class _Searches:
             reach=self._states.reach if self._states else Reach(),
             left_out=self._given.left_out,
             other_databases=variables,
+            has_crossed_midnight=datetime.now(UTC).date() != self._exploration.began.date(),
         )
         return Summary([search.survey(evidence) for search in self._searches], self._given.settings.accept)
 

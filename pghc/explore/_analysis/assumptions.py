@@ -9,6 +9,7 @@ from itertools import chain, combinations, combinations_with_replacement
 from typing import NamedTuple
 
 from pghc.explore._checker.survey import Survey
+from pghc.explore._model.groups import share_a_group
 from pghc.explore._model.history import Effect, effects_of
 from pghc.explore._model.values import Column, Fresh, Value, only_symbol
 
@@ -44,7 +45,7 @@ def premises_of(surveys: Sequence[Survey], groups: Sequence[Collection[str]]) ->
     keys = _chosen_keys(survey)
     by_table: dict[str, list[tuple[str, ...]]] = defaultdict(list)
     for one, other in (combinations if evidence.together else combinations_with_replacement)(usage, 2):
-        is_cured = (one, other) in unsafe and any({one, other} <= {*group} for group in groups)
+        is_cured = (one, other) in unsafe and share_a_group(groups, (one, other))
         if usage[one].writes and usage[other].writes and not is_cured:
             read = (usage[one].writes & usage[other].reads) | (usage[other].writes & usage[one].reads)
             for table in read | (usage[one].writes & usage[other].writes & keys.keys()):

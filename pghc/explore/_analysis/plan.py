@@ -14,10 +14,9 @@ from pghc.explore._analysis.conflicts import Conflict
 from pghc.explore._checker.outcome import Outcome
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.anomaly import Topic
+from pghc.explore._model.groups import Groups, joined
 from pghc.explore._model.usage import Usage
 from pghc.explore._model.warning import Caveat, Sign, WarningKind
-
-Groups = Sequence[set[str]]
 
 
 @dataclass(frozen=True)
@@ -48,7 +47,7 @@ def groups_for(outcomes: Iterable[Outcome], accepted: Sequence[Conflict]) -> Gro
         is_proven = True
         for outcome, topics in excused.items():
             if _remaining(outcome, groups) - topics:
-                groups = _joined(groups, least_order(outcome, groups, topics))
+                groups = joined(groups, least_order(outcome, groups, topics))
                 is_proven = False
     return groups
 
@@ -58,7 +57,7 @@ def least_order(outcome: Outcome, groups: Groups = (), excused: Collection[Topic
     names = list(dict.fromkeys(outcome.trial.names))
     for count in range(1, len(names) + 1):
         for chosen in combinations(names, count):
-            if _remaining(outcome, _joined(groups, chosen)).issubset(excused):
+            if _remaining(outcome, joined(groups, chosen)).issubset(excused):
                 return chosen
     return ()
 
@@ -95,8 +94,3 @@ def _remaining(outcome: Outcome, groups: Groups) -> set[Topic]:
             ordered_together.append(numbers)
     witnesses = outcome.witnesses(lambda schedule: all(map(schedule.agrees_on, ordered_together)))
     return {witness.anomaly.topic for witness in witnesses}
-
-
-def _joined(groups: Groups, names: Collection[str]) -> Groups:
-    touched = [group for group in groups if not group.isdisjoint(names)]
-    return [*(group for group in groups if group not in touched), set(names).union(*touched)]

@@ -29,29 +29,17 @@ class Survey:
         self.skipped = sum(check.trial.orders for check in first_checks if not check.trial.runs.replicated)
         self.behaviours = behaviours_of(evidence.transactions, checks)
         self.usage = {behaviour.name: behaviour.usage(evidence.schema) for behaviour in self.behaviours}
-
-        # Further start states may answer a warning. One that only they raise is told, and does not fail the run
         self.numbered = {**evidence.numbered, **evidence.reach.numbered}
-        at_first = self._warnings(behaviours_of(evidence.transactions, first_checks), evidence)
-        remaining = self._warnings(self.behaviours, replace(evidence, numbered=self.numbered))
-        raised = {warning.name for warning in at_first}
-        self.warnings = [warning for warning in remaining if warning.name in raised]
-        self.warnings += caches_and_timers.warnings(evidence.observations, self.ignored)
-        raised.update(warning.name for warning in self.warnings)
-        remaining += caches_and_timers.warnings(evidence.reach.observations, self.ignored)
-        self.suspicions = [warning for warning in remaining if warning.name not in raised]
-        self.notes = [*coverage.notes(self.behaviours, first_checks), *self._notes_on_sequences()]
+        self.warnings, self.suspicions = self._warnings_and_suspicions(first_checks)
+        self.notes = [*coverage.notes(self.behaviours, first_checks), *self._notes()]
 
         self.outcomes = list(self._outcomes())
         by_group: dict[Hashable, list[Outcome]] = defaultdict(list)
         for outcome in self.outcomes:
             by_group[outcome.trial.names, outcome.collisions].append(outcome)
         self.idle = [outcomes[0].trial.names for outcomes in by_group.values() if self._is_idle(outcomes)]
-        unknown = self.idle if evidence.reach.repeats else []  # else the user has asked about the first rows
-        if evidence.reach.is_cut_short:
-            pairs = combinations_with_replacement(self.usage, 2)
-            unknown = [(one, other) for one, other in pairs if self.usage[one].meets(self.usage[other])]
-        self.results = [GroupResult(own, is_unproven=own[0].trial.names in unknown) for own in by_group.values()]
+        unproven = self._unproven_pairs()
+        self.results = [GroupResult(own, is_unproven=own[0].trial.names in unproven) for own in by_group.values()]
 
     def ignoring(self, columns: Iterable[Column]) -> Survey:
         """What the same runs give if these columns are ignored, too."""
@@ -59,13 +47,34 @@ class Survey:
         collision = Check(self._collision.trial, ignored) if self._collision else None
         return Survey(self.evidence, [Check(check.trial, ignored) for check in self.checks], collision)
 
+    def _warnings_and_suspicions(self, first_checks: Sequence[Check]) -> tuple[list[Caveat], list[Caveat]]:
+        """A later start state may remove a warning. If it adds one, that is a suspicion, which fails no run."""
+        evidence = self.evidence
+        on_first_rows = on_all_states = self._warnings(self.behaviours, replace(evidence, numbered=self.numbered))
+        if len(first_checks) < len(self.checks):
+            on_first_rows = self._warnings(behaviours_of(evidence.transactions, first_checks), evidence)
+        observed = list(caches_and_timers.warnings(evidence.observations, self.ignored))
+        observed_later = caches_and_timers.warnings(evidence.reach.observations, self.ignored)
+        raised = {warning.name for warning in chain(on_first_rows, observed)}
+        warnings = [warning for warning in chain(on_all_states, observed) if warning.name in raised]
+        suspicions = [warning for warning in chain(on_all_states, observed_later) if warning.name not in raised]
+        return warnings, suspicions
+
+    def _unproven_pairs(self) -> Sequence[tuple[str, ...]]:
+        if self.evidence.reach.is_cut_short:
+            pairs = combinations_with_replacement(self.usage, 2)
+            return [(one, other) for one, other in pairs if self.usage[one].meets(self.usage[other])]
+        return self.idle if self.evidence.reach.repeats else []  # else the user has asked about the first rows
+
     def _warnings(self, behaviours: Sequence[Behaviour], evidence: Evidence) -> list[Caveat]:
         found = [*coverage.warnings(behaviours, evidence), *local_state.warnings(behaviours, evidence)]
         if not self.evidence.has_ranges and not self._has_single_users:
             found += [Caveat(WarningKind.SEQUENCE, sequence) for sequence in _drawn(behaviours)]
         return found
 
-    def _notes_on_sequences(self) -> Iterator[Note]:
+    def _notes(self) -> Iterator[Note]:
+        if self.evidence.has_crossed_midnight:
+            yield Note("midnight")
         if any(check.trial.ranged for check in self.checks):
             yield Note("ranges")
         if not self.evidence.has_ranges and self._has_single_users and (drawn := _drawn(self.behaviours)):

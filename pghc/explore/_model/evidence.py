@@ -146,6 +146,8 @@ class Reach:
     repeats: int = 0
     #: The transactions that could have been repeated further, each with how often it was.
     endless: dict[str, int] = field(default_factory=dict)
+    #: The operations whose repeats ended only because a client could do nothing, each with that client's number.
+    unknown_clients: dict[str, int] = field(default_factory=dict)
     #: It has gone on from every state that it has found.
     is_exhausted: bool = False
     #: The pairs that were not played from all their start states.
@@ -177,3 +179,5 @@ class Evidence:
     left_out: tuple[str, ...] = ()
     #: The environment variables that may lead the application to another server.
     other_databases: tuple[str, ...] = ()
+    #: The date is an input like the rows, but we cannot set it back between two runs.
+    has_crossed_midnight: bool = False

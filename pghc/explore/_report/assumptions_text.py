@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass, field
 from pghc.explore._analysis.assumptions import Assumed, Premise
 from pghc.explore._analysis.plan import Routing
 from pghc.explore._analysis.summary import Summary
+from pghc.explore._model.groups import share_a_group
 from pghc.explore._wording import counted, printable, some, title
 
 #: A short report names so many tables, keys or pairs in one sentence.
@@ -58,11 +59,11 @@ def sentences(summary: Summary, *, everything: bool) -> list[str]:
     premises = summary.premises
     by_table = [premise for premise in premises if premise.kind is Assumed.OTHER_ROWS]
     if not everything:  # one sentence, on the pairs that the plan lets run apart
-        groups = list(map(set, summary.with_ignore.plan.groups))
+        groups = summary.with_ignore.plan.groups
         tables: list[str] = []
         pairs: list[tuple[str, ...]] = []
         for premise in by_table:
-            if apart := [pair for pair in premise.pairs if not any(group.issuperset(pair) for group in groups)]:
+            if apart := [pair for pair in premise.pairs if not share_a_group(groups, pair)]:
                 tables += premise.subjects
                 pairs += apart
         joined = [Premise(Assumed.OTHER_ROWS, tuple(tables), tuple(pairs))] if pairs else []
@@ -81,10 +82,13 @@ def _search(summary: Summary, most: int | None) -> str:
     reach = summary.surveys[0].evidence.reach
     if not reach.repeats:
         return "No conflict needs other rows than the first. Nothing was repeated."
-    text = f"The search, which sampled up to {counted(reach.repeats, 'repeat')}, has missed no state."
+    text = f"No conflict needs a state that the search missed. It sampled up to {counted(reach.repeats, 'repeat')}."
     for times in sorted(set(reach.endless.values())):
         names = [name for name, count in reach.endless.items() if count == times]
         text += f" After {times}, no limit had stopped {some(names, most)}."
+    if reach.unknown_clients:
+        ends = (f"{name} at CLIENT {client}" for name, client in reach.unknown_clients.items())
+        text += f" Repeats ended where a client could do nothing: {some(ends, most)}. Seed more clients to go further."
     if reach.error:
         return f"{text} The search is incomplete: on a later state, {reach.error}."
     return text if reach.is_exhausted else f"{text} Only some mixes of operations were tried."

@@ -42,7 +42,7 @@ summary { cursor: pointer; padding: 0.2rem 0; }
 
 def html_page(summary: Summary) -> str:
     first_screen = f"<p><b>{escape(verdict_of(summary))}</b></p>{_table(overview_rows(summary))}"
-    rest = f"{_sections(summary, 'h2')}<h2>Warnings and notes</h2>{_remarks(summary)}"
+    rest = f"{_sections(summary, 'h2')}<h2>Warnings and notes</h2>{_remarks(Page(summary, everything=True))}"
     return _without_password(summary, f"{_PAGE}{first_screen}{rest}</html>\n")
 
 
@@ -54,9 +54,7 @@ def html_fragment(summary: Summary) -> str:
     else:
         top = _table(page.table.cells()) + _lines(map(line, page.table.rest()))
     folded = f"<details><summary>Causes and plan</summary>{_sections(summary, 'h4')}</details>"
-    return _without_password(
-        summary, f'<div class="tex2jax_ignore mathjax_ignore">{top}{_remarks(summary)}{folded}</div>'
-    )
+    return _without_password(summary, f'<div class="tex2jax_ignore mathjax_ignore">{top}{_remarks(page)}{folded}</div>')
 
 
 def _sections(summary: Summary, heading: str) -> str:
@@ -65,15 +63,15 @@ def _sections(summary: Summary, heading: str) -> str:
     assumed = _lines(map(line, sentences(summary, everything=True)))
     all_assumed = f"<details><summary>All assumptions</summary>{assumed}</details>"
     sections = {
-        "Plan": _lines(plan_paragraph(summary, everything=False).lines[1:]) + all_assumed,
+        "Plan": _lines(plan_paragraph(summary, everything=False, as_list=True).lines[1:]) + all_assumed,
         "Pairs": _matrix(summary),
         "Causes": "".join(causes),
     }
     return "".join(f"<{heading}>{name}</{heading}>{body}" for name, body in sections.items() if body)
 
 
-def _remarks(summary: Summary) -> str:
-    return "".join(_lines(paragraph.lines) for paragraph in Page(summary).remarks())
+def _remarks(page: Page) -> str:
+    return "".join(_lines(paragraph.lines) for paragraph in page.remarks())
 
 
 def _cause(page: Page, cause: RootCause, *, is_first: bool) -> str:

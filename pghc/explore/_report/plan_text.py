@@ -17,7 +17,8 @@ from pghc.explore._wording import listed, printable
 MOST_LISTED = 3
 
 
-def plan_paragraph(summary: Summary, *, everything: bool) -> Paragraph:
+def plan_paragraph(summary: Summary, *, everything: bool, as_list: bool) -> Paragraph:
+    """``as_list``: each assumption has a line of its own."""
     plan, relaxed = summary.plan, summary.with_ignore.plan
     lines = [line(heading="Plan"), *map(line, _placement(summary))]
     ignoring = f"`{advice.ignore_line(summary.ignorable)}`"
@@ -26,7 +27,7 @@ def plan_paragraph(summary: Summary, *, everything: bool) -> Paragraph:
     elif summary.ignorable:
         lines.append(line(f"  With {ignoring}, the other causes still need this plan."))
     assumed = sentences(summary, everything=everything)
-    if everything:
+    if as_list:
         lines += [line(heading="  Assumed, not tested:"), *(line(f"    - {sentence}") for sentence in assumed)]
     else:
         lines.append(line(f" {' '.join(assumed)}", "  Assumed, not tested:"))

@@ -67,7 +67,7 @@ class Page:
             for behaviour in summary.surveys[0].behaviours:
                 yield Paragraph(effect_lines(behaviour.name, behaviour.effects[0]))
         yield from self.remarks()
-        yield plan_paragraph(summary, everything=self._everything)
+        yield plan_paragraph(summary, everything=self._everything, as_list=self._everything or self.is_large)
 
     def remarks(self) -> Iterator[Paragraph]:
         """The warnings, what is accepted, the notes, and what has run."""

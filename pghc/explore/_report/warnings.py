@@ -113,6 +113,10 @@ _SAME_VALUES = (
 )
 _NOTES = {
     "errors": "{name} always answered with `errors`. If that is a refusal, its work was not tested. `--once` shows it.",
+    "midnight": (
+        "The date changed during these runs, at midnight UTC. If an operation uses the date, that can add a cause or "
+        "a warning. Run again to compare."
+    ),
     "same values": _SAME_VALUES + ".",
     "same values of a command": _SAME_VALUES + ", or use CLIENT in an operation.",
     "no ranges": _WARNINGS[WarningKind.SEQUENCE],

@@ -20,6 +20,7 @@ class Conduct(NamedTuple):
     """``writes``: each table with its kinds of write. ``contested``: its rows that another transaction changes, too."""
 
     failed: bool
+    has_answer: bool
     writes: frozenset[tuple[str, Literal["insert", "update", "delete"]]]
     contested: frozenset[Row]
 
@@ -59,5 +60,6 @@ def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], co
     values[None] = {".".join(name for name in place or () if not name.isdigit()) for place in values}
     for table, rows in Counter(row.table.name for row, _ in effect.changes).items():
         values[table].add(str(rows))
-    conduct = Conduct(effect.failed, frozenset(writes), frozenset(contested & {row.identity for row in effect.removed}))
+    replaced = {row.identity for row in effect.removed}
+    conduct = Conduct(effect.failed, bool(effect.answer), frozenset(writes), frozenset(contested & replaced))
     return Sample(conduct, {place: frozenset(found) for place, found in values.items()}, effect, after, bool(changes))

@@ -11,6 +11,7 @@ from pghc.explore._checker.serializability import Check
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.anomaly import rank
 from pghc.explore._model.evidence import Evidence, Reach
+from pghc.explore._model.groups import Groups, joined, share_a_group
 from pghc.explore._model.rows import Row, StartState
 from pghc.explore._model.schedule import Schedule, anywhere
 from pghc.explore._model.transaction import Transaction
@@ -65,13 +66,13 @@ class Search:
 
         If the plan has a pair in one group already, its runs can only add a cause. `repeats` bounds those runs.
         """
-        groups: dict[str, set[str]] = {}
+        groups: Groups = []
         for check in self._checks:
-            _join(groups, check)
+            groups = _with_order_for(check, groups)
         left = reach.repeats
         for start, pair in leads:
             one, other = names = pair[0].name, pair[1].name
-            is_bound = other in groups.get(one, ())
+            is_bound = share_a_group(groups, names)
             if is_bound and not left:
                 reach.untried.append(names)
                 continue
@@ -80,7 +81,7 @@ class Search:
             player = GroupPlayer(self._regions, start, pair, anywhere(2), self._ignored)
             may_skip = one != other and one in self._footprints and other in self._footprints
             self._checks.append(self._check(player, lambda: None, may_skip=may_skip))
-            _join(groups, self._checks[-1])
+            groups = _with_order_for(self._checks[-1], groups)
         if self._has_ranges:
             reach.numbered |= self._numbering.columns_in(check.trial for check in self._checks)
 
@@ -128,8 +129,5 @@ class Search:
         return ranged
 
 
-def _join(groups: dict[str, set[str]], check: Check) -> None:
-    """``groups``: for each transaction, those that need one order with it."""
-    if check.finding(lambda _: True) != "safe":
-        joined = set(check.trial.names).union(*(groups.get(name, ()) for name in check.trial.names))
-        groups.update(dict.fromkeys(joined, joined))
+def _with_order_for(check: Check, groups: Groups) -> Groups:
+    return groups if check.finding(lambda _: True) == "safe" else joined(groups, check.trial.names)

@@ -132,6 +132,8 @@ class StartStateSearch:
         self._compare(walk, states, walker, range(1, len(states)))
         if len(states) > self.reach.repeats or _is_too_large(step.after):
             self.reach.endless.setdefault(walker.name, len(states) - 1)
+        elif not (step.moves_on or walk.start.path) and self._sample(states[-1], walker).moves_on:  # client 1 still can
+            self.reach.unknown_clients[walker.name] = _new_client(states[-1])
         doubling = [2**power for power in range(len(states).bit_length()) if 2**power < len(states) - 1]
         is_again = walk.is_one_client or bool(walk.start.path)  # then its ends must do
         stops = [*(doubling[:1] if is_again else doubling), len(states) - 1]
@@ -162,6 +164,8 @@ class StartStateSearch:
                 if is_writing and self._is_new(walk.walker.name, walk.is_one_client, before.conduct, *change):
                     self._lead(self._meetings, walk._replace(start=states[first - 1]), other)
                     self._add_neighbours(_Walk(states[first - 1], other, walk.is_one_client))
+                if not is_writing and self._is_new(other.name, after.conduct):  # a reader must be tested once
+                    self._lead(self._meetings, walk._replace(start=states[first - 1]), other)
                 if is_writing and self._is_new(*change):
                     self._found(_Walk(states[first], other, walk.is_one_client))
                 last, constant = first, constant - changed if is_a_value else after.equal_places(at(first + 1))
@@ -212,10 +216,9 @@ class StartStateSearch:
             leads[_key(walk.start), first.name, second.name, second.client] = Lead(walk.start, (first, second))
 
     def _step(self, walk: _Walk) -> Sample:
-        """Clients 1 and 2 are kept for the pairs."""
         if walk.is_one_client or walk.walker.name not in self._with_client:
             return self._sample(walk.start, walk.walker)
-        return self._sample(walk.start, replace(walk.walker, client=len(walk.start.path) + 3))
+        return self._sample(walk.start, replace(walk.walker, client=_new_client(walk.start)))
 
     def _sample(self, state: StartState, transaction: Transaction) -> Sample:
         key = _key(state), transaction.name, transaction.client
@@ -247,6 +250,11 @@ class StartStateSearch:
         is_new = key not in self._known
         self._known.add(key)
         return is_new
+
+
+def _new_client(state: StartState) -> int:
+    """Clients 1 and 2 are kept for the pairs."""
+    return len(state.path) + 3
 
 
 def _key(state: StartState) -> Hashable:

@@ -1,5 +1,6 @@
 """The search finds the states that the seed lacks, and the plan says what it has not tried."""
 
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from types import SimpleNamespace
 
@@ -8,6 +9,8 @@ import pytest
 
 from pghc.explore import explore
 from pghc.explore._checker.group_result import GroupResult
+from pghc.explore._exploration import Exploration
+from pghc.explore._input import sources
 from pghc.explore._report.records import case_of
 from pghc.lab.database import Database
 from tests.helpers.exploring import exploring
@@ -106,6 +109,33 @@ def test_two_operations_meet_on_the_row_of_one_client(explored):
     assert (result["a", "b"].plain, result.warnings) == ("differ", [])
 
 
+@pytest.mark.parametrize(
+    "work",
+    [
+        {"sit": SIT, "read": f"select 'full' where {SEATS} > 5"},
+        {**LATER["place, pay"], "read": "select id from purchase where state = 'shipped'"},
+    ],
+    ids=["threshold", "workflow"],
+)
+def test_a_reader_that_finds_rows_only_on_a_later_state_is_tested(explored, work):
+    result = explored(work)
+    assert (result.warnings, result["read", "read"].plain) == ([], "safe")
+
+
+@pytest.mark.parametrize(("limit", "is_named"), [(9, True), (2, False)])
+def test_the_plan_names_the_first_client_that_the_seed_lacks(explored, limit, is_named):
+    note = sending(f"insert into note (job) select {{}} from note having count(*) < {limit}")
+    (search,) = assumed(explored({}, operations={"note": note}, repeats=5), "search")
+    assert ("could do nothing" in search.text) == ("note at CLIENT 6" in search.text) == is_named
+
+
+def test_a_run_across_midnight_says_so_and_still_passes(explored):
+    exploration = Exploration(sources.read([{"sit": SIT}]), began=datetime.now(UTC) - timedelta(days=1))
+    result = exploration.run_on(explored.func.regions, print, lambda: None)
+    assert result
+    assert "The date changed" in str(result)
+
+
 def test_an_accepted_cause_hides_no_limit(explored):
     work = {"sit": f"update job set state = now() where id = 1; insert into seat select where {SEATS} < 4"}
     assert not explored(work, accept={"column: job.state": "Known."})
@@ -150,6 +180,7 @@ def test_a_pair_in_which_nothing_happened_is_not_safe(explored):
     result = explored(work, list(work))
     assert (bool(result), result["a", "b"].plain) == (True, "unknown")
     assert assumed(result, "idle")[0].pairs == (("a", "b"),)
+    assert "could not show 1 pair to be safe" in result.html()
 
 
 def test_the_plan_names_operations_that_missed_each_other_by_their_ids(explored):
