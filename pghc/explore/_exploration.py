@@ -294,7 +294,7 @@ class _Searches:
             self._searches[-1].run(list(self._exploration.groups()), self._progress)
 
     def on_further_states(self, regions: Regions) -> None:
-        """What cannot run there is no counterexample. So it ends the search, and does not fail the run."""
+        """A refusal on a later state is not a counterexample. So it ends the search, and does not fail the run."""
         repeats = config.REPEATS if self._given.settings.repeats is None else self._given.settings.repeats
         if self._exploration.together or not repeats or (self._states and self._states.reach.is_cut_short):
             return

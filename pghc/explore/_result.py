@@ -19,7 +19,7 @@ class Result:
     """True if every case is safe as marked and there is no warning, apart from what is accepted. It prints the report.
 
     ``cases``: one for each pair or group, under the first replication. ``warnings``: what the runs could not test, and
-    is not accepted. ``orders``: the number of schedules, with those that needed no run.
+    is not accepted. ``orders``: the number of schedules, including the skipped ones.
     """
 
     def __init__(self, summary: Summary) -> None:

@@ -116,7 +116,7 @@ class Check:
                 yield Anomaly(Kind.RANDOM_VALUE, name, Variant.OPAQUE if is_opaque else Variant.PLAIN, related)
 
     def _reproducible(self, runs: Runs) -> Runs:
-        """Shared numbers vary with the schedule, and that is no chance."""
+        """Shared numbers vary with the schedule, which does not count as chance."""
         return Runs(runs.passes) if self.trial.shares_numbers else runs
 
 

@@ -1,4 +1,4 @@
-"""What every executor promises, so that SQL, a function and an application get the same verdict for the same work."""
+"""The promises of every executor. They give SQL, a function and an application the same verdict for the same work."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class TooSlow(BadInput):
 
 
 class Unreplicated(Enum):
-    """What no region could repeat, with the remedy."""
+    """Work that no region could repeat, with the remedy."""
 
     DDL = "DDL", "Postgres does not replicate DDL. Move it to the schema, or to `migrate`."
     REFRESH = (

@@ -19,7 +19,7 @@ _REPORT = re.compile(r"explore saw (\d+) ([0-9a-f]+)")
 
 @contextmanager
 def watching(executors: Iterable[Executor], catalog: Catalog, tables: Iterable[str]) -> Iterator[frozenset[str]]:
-    """Give these tables the policy. Yields those that could get it."""
+    """Give these tables the policy. Yields the tables that could get it."""
     watched = frozenset(tables)
     with ExitStack() as policies:
         for executor in executors:

@@ -45,7 +45,7 @@ class Input:
         wanted = [names] if isinstance(names, str) else list(names) or known
         for name in wanted:
             if name not in known:
-                raise BadInput(f"`only` has {name!r}, which is no operation", config.choices(str(name), known))
+                raise BadInput(f"`only` has {name!r}, which is not an operation", config.choices(str(name), known))
         kept = tuple(transaction for transaction in self.transactions if transaction.name in wanted)
         return replace(self, transactions=kept, left_out=tuple(name for name in known if name not in wanted))
 

@@ -10,7 +10,7 @@ from pghc.explore._model.values import Column, Field
 
 #: Worst first.
 Finding = Literal["stops", "differ", "unserial", "reader", "unknown", "safe"]
-#: What follows the colon in the name of a cause or a warning.
+#: The part after the colon in the name of a cause or a warning.
 Subject = Literal["operation", "operations", "table", "column", "sequence", "other"]
 
 

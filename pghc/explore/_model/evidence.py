@@ -39,7 +39,7 @@ class Runs:
 
     @property
     def executed(self) -> list[Run]:
-        """Those in which the transactions have run anew, and so have made new values."""
+        """The runs that are not replays. Only they have new values."""
         return [run for run in self if not run.is_replay]
 
     def mapped(self, change: Callable[[Run], Run]) -> Runs:
@@ -123,7 +123,7 @@ class Probe(NamedTuple):
 
 @dataclass
 class Observations:
-    """What an application has done that no region can repeat. *Stray* means: while no operation ran."""
+    """An application's work that no region can repeat. *Stray* means: while no operation ran."""
 
     requests: dict[str, list[Request]] = field(default_factory=dict)
     probes: dict[str, Probe] = field(default_factory=dict)
@@ -152,7 +152,7 @@ class Reach:
     is_exhausted: bool = False
     #: The pairs that were not played from all their start states.
     untried: list[tuple[str, ...]] = field(default_factory=list)
-    #: What could not run on a later state, and whether that has ended the search.
+    #: The last refusal on a later state, and whether it has ended the search.
     error: str = ""
     is_cut_short: bool = False
     #: As in `Evidence`, but seen only on the later states.
@@ -169,7 +169,7 @@ class Evidence:
     replication: str = POSTGRES
     together: bool = False
     has_ranges: bool = False
-    #: How many schedules the trials on the first rows cover, with those that were tried again with ranges.
+    #: How many schedules the trials on the first rows cover, including the second try with ranges.
     orders: int = 0
     #: With ranges, the columns that get a number from a sequence, each with such a row.
     numbered: Mapping[Column, Row] = field(default_factory=dict)

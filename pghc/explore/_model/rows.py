@@ -12,7 +12,7 @@ from pghc.explore._model.values import IGNORED, Column, Field, Value
 #: A transaction may change so many rows, and return as many.
 MOST_ROWS = 10_000
 
-#: Gives the value that is to stand in a field.
+#: Gives the new value of a field.
 Rewrite = Callable[[Field, Value], Value]
 
 
@@ -61,11 +61,11 @@ UNCHANGED: State = frozenset()
 
 
 class StartState(NamedTuple):
-    """What all databases hold when a run begins, as its difference from the first rows. Removals come first."""
+    """The rows of all databases when a run begins, as their difference from the first rows. Removals come first."""
 
     changes: tuple[Change, ...] = ()
     sequences: tuple[Position, ...] = ()
-    path: tuple[Transaction, ...] = ()  # what has led from the first rows to here
+    path: tuple[Transaction, ...] = ()  # the steps from the first rows to here
 
     def position_of(self, sequence: str, schema: Schema) -> Position:
         moved = [position for position in self.sequences if position.sequence == sequence]

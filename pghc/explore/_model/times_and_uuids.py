@@ -25,7 +25,7 @@ STAMP = re.compile(
 )
 #: Also after letters, as in the order number A1767225600000. In any value, that would cut random tokens apart.
 STAMP_IN_A_KEY = re.compile(rf"{STAMP.pattern}|(?<!\d)[12]\d{{12}}(?!\d)")
-#: A random UUID without its dashes. One hash in 64 looks the same, so this is no stamp.
+#: A random UUID without its dashes. One hash in 64 looks the same, so this is not a stamp.
 UUID_AS_HEX = re.compile(r"[0-9a-f]{12}4[0-9a-f]{3}[89ab][0-9a-f]{15}")
 #: Parts of a time, which need not be stamps.
 _SECONDS = re.compile(r"\d\d:\d\d:\d\d|\b[12]\d{9}\b")

@@ -37,7 +37,7 @@ class WarningKind(NameKind):
 
 
 class Sign(Enum):
-    """What has led to a warning, for the kinds that have several signs."""
+    """The reason for a warning, for the kinds that have several signs."""
 
     ALWAYS_FAILS = auto()
     NEVER_CONNECTS = auto()
@@ -55,7 +55,7 @@ class Sign(Enum):
 
 
 class Work(NamedTuple):
-    """What an operation does on the first rows as one client."""
+    """An operation's writes on the first rows as one client."""
 
     client: int
     failed: bool

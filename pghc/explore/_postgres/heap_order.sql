@@ -1,4 +1,4 @@
--- A query without ORDER BY finds rows as they lie in the heap, and every update and undo moves a row there.
+-- A query without ORDER BY finds rows in heap order, and every update and undo moves a row there.
 -- This function puts a table in an order that depends only on its rows: the first rows as they lay at first, also after
 -- an update, and then the new rows as they were written. The superuser runs this file.
 create function _explore.arrange(relation_id oid) returns void language plpgsql security definer set explore.undoing = 'on' as $$

@@ -17,7 +17,7 @@ from pghc.plumbing.connections import BoundedConnection
 class Arriving(NamedTuple):
     """A transaction as its home has committed it.
 
-    ``seen``: the transactions that its home had then, and itself. ``newer``: those that have committed after it.
+    ``seen``: the transactions that its home had then, and itself. ``newer``: all later commits.
     """
 
     writes: Sequence[Write]

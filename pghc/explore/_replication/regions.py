@@ -155,7 +155,7 @@ class Regions:
                 self._watched = frozenset()
 
     def not_in_order(self, tables: Iterable[str]) -> set[str]:
-        """Those that could be kept in order, but are not, because that takes time."""
+        """The tables that could be kept in order, but are not, because that takes time."""
         larger = {table for table in tables if (self.catalog.by_name[table].size or 0) > ALWAYS_IN_ORDER}
         return larger - self._alone.database.kept_in_order
 

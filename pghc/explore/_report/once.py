@@ -1,4 +1,4 @@
-"""What ``--once`` shows: each operation alone on the first rows. It claims no verdict."""
+"""The output of ``--once``: each operation alone on the first rows. It claims no verdict."""
 
 from __future__ import annotations
 

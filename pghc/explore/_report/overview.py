@@ -1,4 +1,4 @@
-"""The first screen for whoever decides: the verdict, and one line per table, worst first."""
+"""The first screen of a large report: the verdict, and one line per table, worst first."""
 
 from __future__ import annotations
 

@@ -74,7 +74,7 @@ class Ending:
         return self._with_other_answers([self._run, *self._serial])
 
     def _misleads_in_hindsight(self) -> bool:
-        """Whether one database may show what the reader sees, although only in an order that goes on otherwise."""
+        """Whether one database may show what the reader sees, although only in an order that continues differently."""
         return self._finding == "reader" and explains(self._serial, [self._run.states[self._wrong[0]]])
 
     def _what_misleads(self) -> str:

@@ -68,7 +68,7 @@ class StartStateSearch:
 
     @property
     def leads(self) -> list[Lead]:
-        """The most promising first. Last come those that may be refused, because that ends all runs."""
+        """The most promising first. Pairs that may be refused are last, because a refusal ends all runs."""
         leads = (self._meetings | self._neighbours).values()
         return sorted(leads, key=lambda lead: any(transaction.name in self._refused for transaction in lead.pair))
 

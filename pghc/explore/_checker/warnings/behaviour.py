@@ -1,4 +1,4 @@
-"""What one transaction has done in the serial runs of all its groups."""
+"""The reads, writes and answers of one transaction in the serial runs of all its groups."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Behaviour:
     has_mattered: bool = False
     #: Whether it has run beside itself with the same CLIENT.
     has_met_its_client: bool = False
-    #: What an operation has done on the start state as each client, without the ignored values.
+    #: An operation's effect on the start state as each client, without the ignored values.
     by_client: dict[int, Effect] = field(default_factory=dict)
 
     @property

@@ -1,4 +1,4 @@
-"""What an application does outside the one transaction of each operation: more commits, timers and caches."""
+"""An application's work outside the one transaction of each operation: more commits, timers and caches."""
 
 from __future__ import annotations
 

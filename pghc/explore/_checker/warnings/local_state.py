@@ -1,4 +1,4 @@
-"""What real regions do not share, although ours do: a clock, locks, counters, and the order of numbers."""
+"""State that real regions do not share, although ours do: a clock, locks, counters, and the order of numbers."""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ _HELD = f"""
 
 
 def wait_until_idle(admin: BoundedConnection, application: Application, after: str) -> None:
-    """A server may still work after it has answered. ``after``: what has run, for a message. Raises `BadInput`."""
+    """A server may still work after it has answered. ``after``: the last command, for a message. Raises `BadInput`."""
     deadline = time.monotonic() + application.timeout
     while busy := admin.execute(_BUSY).fetchone():
         if time.monotonic() > deadline:

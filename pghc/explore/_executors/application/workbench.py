@@ -182,7 +182,7 @@ class Workbench:
 
     @contextmanager
     def noting_in(self, others: Observations) -> Iterator[None]:
-        """What shows only on a later state must not fail a run, so it is kept apart."""
+        """Keep the observations on later states apart, because they must not fail a run."""
         observations, self.observations = self.observations, others
         try:
             yield

@@ -15,7 +15,7 @@ SAYS = Column("note", "says")
 
 
 def left_to_chance(table, *values):
-    """What varies apart from noise, if each repeat of one transaction inserts one of the values."""
+    """The fields that vary apart from noise, if each repeat of one transaction inserts one of the values."""
     runs = [played(serial((0,)), [Effect(((Row(table, (value,)), 1),))]) for value in values]
     return varying_fields(without_noise(noise_in(runs), run) for run in runs)
 

@@ -1,4 +1,4 @@
-"""What `pghc explore` reads in the text of a statement."""
+"""How `pghc explore` reads the text of a statement."""
 
 import pytest
 
