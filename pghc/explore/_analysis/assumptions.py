@@ -11,7 +11,7 @@ from typing import NamedTuple
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.groups import share_a_group
 from pghc.explore._model.history import Effect, effects_of
-from pghc.explore._model.values import Column, Fresh, Value, only_symbol
+from pghc.explore._model.values import Column, NewUuid, Value, only_symbol
 
 
 class Assumed(StrEnum):
@@ -69,13 +69,19 @@ def premises_of(surveys: Sequence[Survey], groups: Sequence[Collection[str]]) ->
 
 
 def _chosen_keys(survey: Survey) -> dict[str, set[tuple[str, ...]]]:
-    """By table, the unique keys whose values an operation chooses. A random id or a ranged number cannot collide."""
+    """By table, the unique keys whose values an operation chooses.
+
+    A ranged number cannot collide, and nor can a new UUID as a row's id. Any other random value may be test data, which
+    stands for a name that two users want.
+    """
     keys: dict[str, set[tuple[str, ...]]] = defaultdict(set)
     for effect in effects_of(chain.from_iterable(check.serial for check in survey.checks)):
-        for table, key, values in _new_keys(effect):
-            is_numbered = any(Column(table, name) in survey.numbered for name in key)
-            if not is_numbered and not any(isinstance(only_symbol(value), Fresh) for value in values):
-                keys[table].add(key)
+        for name, key, values in _new_keys(effect):
+            table = survey.evidence.schema.tables[name]
+            is_numbered = any(Column(name, column) in survey.numbered for column in key)
+            ids = [value for column, value in zip(key, values, strict=True) if column in table.key + table.references]
+            if not is_numbered and not any(isinstance(only_symbol(value), NewUuid) for value in ids):
+                keys[name].add(key)
     return keys
 
 

@@ -24,7 +24,8 @@ class Routing:
     """Where the operations may run. Each of the ``groups`` must run in one region, or through `pghc.core`.
 
     ``uncured``: the causes and warnings that no plan cures. ``conditional``: the operations that need no order so
-    far, but whose findings those may hide. ``untested``: the operations that never did their work.
+    far, but whose findings those may hide. ``untested``: the operations that never did their work, or that have
+    no group and a pair which the search has left unknown.
     """
 
     anywhere: tuple[str, ...]

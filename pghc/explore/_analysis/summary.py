@@ -53,6 +53,8 @@ class Summary:
         """It holds for all replications."""
         groups = groups_for(self.outcomes, [conflict for conflict in self.conflicts if conflict.entry])
         untested = set[str]().union(*(outcome.untested for outcome in self.outcomes))
+        unproven = set[str]().union(*(result.trial.names for result in self.results if result.is_unproven))
+        untested |= unproven.difference(*groups)
         free = set(self.operations).difference(untested, *groups)
         concerned = set[str]().union(*(cause.operations for cause in self.incurable))
         for warning in self.open_warnings:

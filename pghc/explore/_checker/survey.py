@@ -75,6 +75,8 @@ class Survey:
     def _notes(self) -> Iterator[Note]:
         if self.evidence.has_crossed_midnight:
             yield Note("midnight")
+        if self.evidence.left_out and any(warning.kind is WarningKind.UNTESTED for warning in self.warnings):
+            yield Note("only")
         if any(check.trial.ranged for check in self.checks):
             yield Note("ranges")
         if not self.evidence.has_ranges and self._has_single_users and (drawn := _drawn(self.behaviours)):

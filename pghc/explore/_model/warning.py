@@ -86,5 +86,5 @@ class Caveat(NamedTuple):
 
 
 class Note(NamedTuple):
-    kind: Literal["errors", "midnight", "same values", "same values of a command", "no ranges", "ranges"]
+    kind: Literal["errors", "midnight", "only", "same values", "same values of a command", "no ranges", "ranges"]
     subjects: tuple[str, ...] = ()

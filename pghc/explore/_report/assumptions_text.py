@@ -16,10 +16,10 @@ MOST_NAMED = 5
 _TEXTS = {
     Assumed.OTHER_ROWS: "Other ids or values give no new conflict in {subjects}: {pairs}.",
     Assumed.IDLE: "Nothing ever happened in {pairs}.",
-    Assumed.UNTRIED: "The remaining start states would show nothing new for {pairs}. A higher `repeats` plays more.",
+    Assumed.UNTRIED: "The remaining start states would show nothing new for {pairs}.",
     Assumed.LATER_WARNINGS: "The warnings of later states hide nothing: {subjects}.",
     Assumed.KEYS: "No two clients want the same value of {subjects}.",
-    Assumed.TABLES: "Nothing writes {subjects}.",
+    Assumed.TABLES: "No conflict involves {subjects}, which no run wrote.",
     Assumed.IGNORED: "The values of {subjects} do not matter.",
     Assumed.LEFT_OUT: "No conflict involves {subjects}, which `only` has left unexplored.",
     Assumed.OTHER_DATABASE: "The application does not use the database in {subjects}.",
@@ -86,9 +86,11 @@ def _search(summary: Summary, most: int | None) -> str:
     for times in sorted(set(reach.endless.values())):
         names = [name for name, count in reach.endless.items() if count == times]
         text += f" After {times}, no limit had stopped {some(names, most)}."
+    if reach.endless or reach.untried:
+        text += " A higher `repeats` goes further."
     if reach.unknown_clients:
         ends = (f"{name} at CLIENT {client}" for name, client in reach.unknown_clients.items())
-        text += f" Repeats ended where a client could do nothing: {some(ends, most)}. Seed more clients to go further."
+        text += f" Repeats ended where a client could do nothing: {some(ends, most)}. Seed more clients."
     if reach.error:
         return f"{text} The search is incomplete: on a later state, {reach.error}."
     return text if reach.is_exhausted else f"{text} Only some mixes of operations were tried."

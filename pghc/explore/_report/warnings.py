@@ -117,6 +117,7 @@ _NOTES = {
         "The date changed during these runs, at midnight UTC. If an operation uses the date, that can add a cause or "
         "a warning. Run again to compare."
     ),
+    "only": "An untested operation may need rows from one that `only` has left out. If so, name both.",
     "same values": _SAME_VALUES + ".",
     "same values of a command": _SAME_VALUES + ", or use CLIENT in an operation.",
     "no ranges": _WARNINGS[WarningKind.SEQUENCE],

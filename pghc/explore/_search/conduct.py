@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Literal, NamedTuple
 
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._model.history import Effect
 from pghc.explore._model.rows import Row, StartState, net
-from pghc.explore._model.times_and_uuids import Moment, with_symbols
-from pghc.explore._model.values import Column, Field, Time, Value
+from pghc.explore._model.times_and_uuids import MINUTE, STAMP, Moment, Stamp, with_symbols
+from pghc.explore._model.values import Column, Field, Time, Value, text_in
 
 #: A column, the path of a field in the answer, or a table for its number of rows. None stands for the set of places.
 Place = Column | tuple[str, ...] | str | None
+#: A place and the number of a word in it, or 0 for the whole value. In "Order 17: free", only some words are constant.
+Part = tuple[Place, int]
+WriteKind = Literal["insert", "update", "delete"]
+
+MOST_WORDS = 100
+_DAY = 24 * 60 * MINUTE
+#: About half a day. Round intervals lie far from this boundary, so jitter does not cross it.
+_ROUNDING = 703 * MINUTE
+#: Random tokens contain none of these separators, so they do not change the numbers of the other words.
+_WORD = re.compile(r'[^\s,"]+')
 
 
 class Conduct(NamedTuple):
@@ -21,7 +32,7 @@ class Conduct(NamedTuple):
 
     failed: bool
     has_answer: bool
-    writes: frozenset[tuple[str, Literal["insert", "update", "delete"]]]
+    writes: frozenset[tuple[str, WriteKind]]
     contested: frozenset[Row]
 
 
@@ -29,37 +40,60 @@ class Sample(NamedTuple):
     """One transaction on one state. ``values``: what it has written and answered. ``after``: the next state."""
 
     conduct: Conduct
-    values: Mapping[Place, frozenset[Value]]
+    values: Mapping[Part, set[Value]]
     effect: Effect
     after: StartState
     moves_on: bool  # it has changed more than a time, if only in an ignored column
 
-    def equal_places(self, other: Sample) -> set[Place]:
-        return {place for place, values in self.values.items() if other.values.get(place) == values}
+    def equal_parts(self, other: Sample) -> set[Part]:
+        return {part for part, values in self.values.items() if other.values.get(part) == values}
 
 
 def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], contested: set[Row]) -> Sample:
-    """All times count as equal, so that the search takes the same steps however fast it runs."""
+    """A time counts by its days from now, so that the search takes the same steps however fast it runs."""
 
-    def timeless(where: Field, value: Value) -> Value:
-        return with_symbols(value, lambda stamp: Time(None, 0) if isinstance(stamp, Moment) else None)
+    def in_days(stamp: Stamp) -> Time | None:
+        if not isinstance(stamp, Moment):
+            return None
+        return Time(None, (stamp.at - effect.clock.now + _ROUNDING) // _DAY * _DAY)
 
-    changes = net((row.rewritten(timeless), count) for row, count in effect.changes)
-    seen = Effect(tuple(without(ignored, changes)), effect.answer.rewritten(timeless))
-    writes: set[tuple[str, Literal["insert", "update", "delete"]]] = set()
+    def coarse(where: Field, value: Value) -> Value:
+        return with_symbols(value, in_days)
+
+    changes = net((row.rewritten(coarse), count) for row, count in effect.changes)
+    seen = Effect(tuple(without(ignored, changes)), effect.answer.rewritten(coarse))
+    values = _values(seen)
+    for table, rows in Counter(row.table.name for row, _ in effect.changes).items():
+        values[table] = {str(rows)}
+    replaced = {row.identity for row in effect.removed}
+    conduct = Conduct(effect.failed, bool(effect.answer), frozenset(_writes(seen)), frozenset(contested & replaced))
+    return Sample(conduct, _by_part(values), effect, after, bool(changes))
+
+
+def _writes(effect: Effect) -> Iterator[tuple[str, WriteKind]]:
+    for row in effect.removed:
+        yield row.table.name, "update" if row.identity in effect.updates else "delete"
+    for row in effect.added:
+        yield row.table.name, "update" if row.identity in effect.updates else "insert"
+
+
+def _values(effect: Effect) -> dict[Place, set[Value]]:
     values: dict[Place, set[Value]] = defaultdict(set)
-    for row in seen.removed:
-        writes.add((row.table.name, "update" if row.identity in seen.updates else "delete"))
-    for row in seen.added:
-        update = seen.updates.get(row.identity)
-        writes.add((row.table.name, "update" if update else "insert"))
+    for row in effect.added:
+        update = effect.updates.get(row.identity)
         for name in update.columns if update else row.table.columns:
             values[Column(row.table.name, name)].add(row.cells[name])
-    for where, value in seen.answer.fields():
+    for where, value in effect.answer.fields():
         values[where.path].add(value)
     values[None] = {".".join(name for name in place or () if not name.isdigit()) for place in values}
-    for table, rows in Counter(row.table.name for row, _ in effect.changes).items():
-        values[table].add(str(rows))
-    replaced = {row.identity for row in effect.removed}
-    conduct = Conduct(effect.failed, bool(effect.answer), frozenset(writes), frozenset(contested & replaced))
-    return Sample(conduct, {place: frozenset(found) for place, found in values.items()}, effect, after, bool(changes))
+    return values
+
+
+def _by_part(values: Mapping[Place, set[Value]]) -> dict[Part, set[Value]]:
+    parts: dict[Part, set[Value]] = defaultdict(set)
+    for place, found in values.items():
+        for value in found:
+            words = _WORD.findall(STAMP.sub(" ", text_in(value)))
+            for number, part in enumerate([value, *words[:MOST_WORDS]]):
+                parts[place, number].add(part)
+    return parts

@@ -11,7 +11,7 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import replace
-from itertools import chain, combinations, permutations
+from itertools import chain, combinations
 from typing import NamedTuple
 
 from pghc.cluster import Progress
@@ -63,6 +63,7 @@ class StartStateSearch:
         self._samples: dict[Hashable, Sample] = {}
         self._known: set[Hashable] = set()
         self._walks: deque[_Walk] = deque()
+        self._rivals: deque[_Walk] = deque()  # they wait until no other walk is left
         self._meetings: dict[Hashable, Lead] = {}  # one transaction has changed how the other behaves
         self._neighbours: dict[Hashable, Lead] = {}
 
@@ -83,9 +84,9 @@ class StartStateSearch:
         progress("searching on from the states that were found")
         self._take_turns()
         most_steps = len(self._samples) + DEEPER_WALKS * self.reach.repeats
-        while self._walks and len(self._samples) < most_steps:
-            self._walk(self._walks.popleft())
-        self.reach.is_exhausted = not self._walks
+        while (waiting := self._walks or self._rivals) and len(self._samples) < most_steps:
+            self._walk(waiting.popleft())
+        self.reach.is_exhausted = not waiting
 
     def _survey_first_rows(self) -> None:
         firsts = [self._sample(FIRST_ROWS, transaction) for transaction in self._transactions]
@@ -100,7 +101,7 @@ class StartStateSearch:
             is_named = isinstance(transaction.operation, str) and "CLIENT" in transaction.operation
             if {row.identity for row in other.effect.removed} != self._first_rows_of[transaction.name]:
                 picking_rows.add(transaction.name)
-            has_other_values = again.equal_places(first) - again.equal_places(other)
+            has_other_values = again.equal_parts(first) - again.equal_parts(other)
             if is_named or has_other_values or other.conduct != again.conduct or transaction.name in picking_rows:
                 self._with_client.add(transaction.name)
         self._add_pairs_of_one_client(picking_rows)
@@ -148,17 +149,17 @@ class StartStateSearch:
             return self._step(walk._replace(start=state)) if other is walk.walker else self._sample(state, other)
 
         def differs(index: int) -> bool:
-            return at(index).conduct != at(last).conduct or not constant <= at(index).equal_places(at(last))
+            return at(index).conduct != at(last).conduct or not constant <= at(index).equal_parts(at(last))
 
         if len(states) == 1:
             return
-        last, constant = 0, at(0).equal_places(at(1))
+        last, constant = 0, at(0).equal_parts(at(1))
         for stop in stops:
             while differs(stop):
                 first = bisect_left(range(stop), True, lo=last + 1, key=differs)
                 before, after = at(last), at(first)
                 is_a_value = before.conduct == after.conduct
-                changed = frozenset(constant - before.equal_places(after) if is_a_value else ())
+                changed = frozenset(constant - before.equal_parts(after) if is_a_value else ())
                 is_writing = before.effect.changes or after.effect.changes
                 change = other.name, after.conduct, changed
                 if is_writing and self._is_new(walk.walker.name, walk.is_one_client, before.conduct, *change):
@@ -168,7 +169,8 @@ class StartStateSearch:
                     self._lead(self._meetings, walk._replace(start=states[first - 1]), other)
                 if is_writing and self._is_new(*change):
                     self._found(_Walk(states[first], other, walk.is_one_client))
-                last, constant = first, constant - changed if is_a_value else after.equal_places(at(first + 1))
+                    self._add_rivals(walk._replace(start=states[first - 1]), other)
+                last, constant = first, constant - changed if is_a_value else after.equal_parts(at(first + 1))
             last = stop
 
     def _take_turns(self) -> None:
@@ -186,10 +188,14 @@ class StartStateSearch:
                 previous[transaction.name] = state
                 if step.moves_on and not _is_too_large(step.after):
                     state = step.after
-                    movers.append(self._usage[transaction.name])
+                    movers.append(transaction)
             steps += len(self._transactions)
-            if not any(one.writes & other.reads for one, other in permutations(movers, 2)):
+            if len(movers) < 2 or not any(map(self._is_read_by_others, movers)):  # the walks have covered the rest
                 return
+
+    def _is_read_by_others(self, transaction: Transaction) -> bool:
+        own = self._usage[transaction.name]
+        return any(own.writes & usage.reads for usage in self._usage.values() if usage is not own)
 
     def _add_neighbours(self, walk: _Walk) -> None:
         """The pairs of the walker with all that can meet it at the walk's start."""
@@ -207,6 +213,12 @@ class StartStateSearch:
         for other in self._transactions:  # it may now reach something else, or give another what that still lacks
             if self._uses(other, changed) or any(self._usage[other.name].writes & reads for reads in waiting):
                 self._walks.append(walk._replace(walker=other))
+
+    def _add_rivals(self, walk: _Walk, limited: Transaction) -> None:
+        """One step before a limit, let the others walk. They may reach a second limit, which the first has hidden."""
+        for rival in self._transactions:
+            if rival is not walk.walker and self._uses(limited, self._usage[rival.name].writes):
+                self._rivals.append(walk._replace(walker=rival))
 
     def _lead(self, leads: dict[Hashable, Lead], walk: _Walk, other: Transaction) -> None:
         first, second = sorted([walk.walker, other], key=self._transactions.index)

@@ -66,10 +66,16 @@ LATER = {
         "b": f"insert into seat (n) select 2 where {SEATS} < 5 and not exists (select from seat where n = 2)",
         "fill": SIT,
     },
+    "a x 2, b x 2": {
+        name: f"insert into seat (n) select {n} from seat where n = {n} having count(*) < 3 and {SEATS} < 5"
+        for n, name in enumerate("ab")
+    },
 }
 
 
-@pytest.mark.parametrize("way", LATER, ids=["threshold", "price", "queue", "workflow", "filled by a third"])
+@pytest.mark.parametrize(
+    "way", LATER, ids=["threshold", "price", "queue", "workflow", "filled by a third", "two limits"]
+)
 def test_a_conflict_on_a_later_state_is_found_and_stays_one_case(explored, way):
     result = explored(LATER[way])
     assert f"All regions begin after {way}." in str(result["a", "b"].story)
@@ -89,8 +95,10 @@ def test_repeats_bound_the_search_and_the_plan_says_so(explored):
         f"{SIT}; select 'winner' where {SEATS} = 4",
         f"insert into seat select from generate_series(1, case when {SEATS} = 3 then 2 else 1 end)",
         "update job set state = state || '!' where id = 1; insert into seat select from job where state = 'new!!!!'",
+        f"{SIT}; select ({SEATS} < 4) || '-' || gen_random_uuid()",
+        f"{SIT}; select now() + case when {SEATS} < 4 then interval '90 days' else '14 days' end",
     ],
-    ids=["first answer", "more rows", "ignored counter"],
+    ids=["first answer", "more rows", "ignored counter", "beside a UUID", "time"],
 )
 def test_a_threshold_shows_in_any_part_of_an_effect(explored, body):
     assert not explored({"sit": body}, ignore=["job.state"], repeats=5)
@@ -136,6 +144,22 @@ def test_a_run_across_midnight_says_so_and_still_passes(explored):
     assert "The date changed" in str(result)
 
 
+def test_a_step_that_waits_for_two_counts_is_reached(explored):
+    close = f"insert into member select 'closed' from note having count(*) > 1 and {SEATS} > 2"
+    result = explored({"sit": SIT, "note": "insert into note default values", "close": close})
+    assert result["close", "close"].plain == "stops"
+
+
+def test_a_key_with_random_test_data_is_named_as_never_contested(explored):
+    result = explored({"join": f"{SIT}; insert into member values (md5(random()::text))"}, repeats=0)
+    assert assumed(result, "uncontested keys")[0].subjects == ("member (name)",)
+
+
+def test_an_operation_that_lacks_its_earlier_steps_points_at_only(explored):
+    exploration = Exploration(sources.read([LATER["place, pay"]]).only(["pay"]))
+    assert "may need rows from one that `only`" in str(exploration.run_on(explored.func.regions, print, lambda: None))
+
+
 def test_an_accepted_cause_hides_no_limit(explored):
     work = {"sit": f"update job set state = now() where id = 1; insert into seat select where {SEATS} < 4"}
     assert not explored(work, accept={"column: job.state": "Known."})
@@ -172,6 +196,7 @@ def test_only_a_counterexample_on_a_later_state_fails_a_run(explored, later, tol
     assert result
     assert told in str(result)
     assert result.cases[0].plain != "safe"
+    assert result.plan.anywhere == ()
 
 
 def test_a_pair_in_which_nothing_happened_is_not_safe(explored):
