@@ -6,7 +6,7 @@ import argparse
 import sys
 from collections import Counter
 
-from benchmarks.oracle.comparison import compare, judge_plan, started
+from benchmarks.oracle.comparison import compare, judge_plan, judge_quotas, started
 from benchmarks.oracle.forms import FORMS
 from pghc.explore._replication.regions import Regions
 
@@ -25,6 +25,13 @@ def main() -> int:
             for seed in range(first, last + 1):
                 counts.update(judge_plan(regions, form, seed) if arguments.plan else _counted(regions, form, seed))
         _print(form, counts)
+        total.update(counts)
+    if arguments.plan:
+        counts = Counter()
+        with started() as regions:
+            for seed in range(first, last + 1):
+                counts.update(judge_quotas(regions, seed))
+        _print("quotas", counts)
         total.update(counts)
     _print("all forms", total)
     return 1 if total["wrong"] else 0

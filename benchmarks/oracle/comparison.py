@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
-from itertools import chain, combinations_with_replacement
+from itertools import combinations_with_replacement
 from typing import NamedTuple
 
-from benchmarks.oracle import model
+from benchmarks.oracle import model, quotas
 from benchmarks.oracle.forms import FORMS, PLAIN, SCHEMA, InPython
 from pghc.explore import Result, _exploration
 from pghc.explore._exploration import Exploration
@@ -53,15 +53,27 @@ def judge_plan(regions: Regions, form: str, seed: int) -> Iterator[str]:
     program = model.generate(seed)
     states = model.states_within(program, 6)
     result = _explored(regions, form, program, together=False, repeats=config.REPEATS)
-    assumed = set(chain.from_iterable(assumption.pairs for assumption in result.plan.assumptions))
     for one, other in combinations_with_replacement(range(len(program)), 2):
-        names = str(one), str(other)
-        if all(model.finding(program[one], program[other], state) == "safe" for state in states):
-            continue
-        if result[names].plain != "safe":
-            yield "found later" if model.finding(program[one], program[other]) == "safe" else "found on the first rows"
-        else:
-            yield "assumed" if names in assumed else "wrong"
+        if any(model.finding(program[one], program[other], state) != "safe" for state in states):
+            yield _fate(result, (one, other), is_later=model.finding(program[one], program[other]) == "safe")
+
+
+def judge_quotas(regions: Regions, seed: int) -> Iterator[str]:
+    """Like `judge_plan`, for a program of limits in SQL."""
+    program = quotas.generate(seed)
+    given = sources.read([{str(kind): quotas.sql_of(program, kind) for kind in range(len(program))}])
+    result = Exploration(given).run_on(regions, lambda _: None, lambda: None)
+    for pair in sorted(quotas.unsafe_within(program, 6)):
+        yield _fate(result, pair, is_later=pair not in quotas.unsafe_within(program, 0))
+
+
+def _fate(result: Result, unsafe: tuple[int, int], *, is_later: bool) -> str:
+    names = tuple(map(str, unsafe))
+    if result[names].plain == "unknown":
+        return "unknown"
+    if result[names].plain != "safe":
+        return "found later" if is_later else "found on the first rows"
+    return "assumed" if any(names in assumption.pairs for assumption in result.plan.assumptions) else "wrong"
 
 
 def _explored(

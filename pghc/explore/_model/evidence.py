@@ -148,11 +148,9 @@ class Reach:
     endless: dict[str, int] = field(default_factory=dict)
     #: The operations whose repeats ended only because a client could do nothing, each with that client's number.
     unknown_clients: dict[str, int] = field(default_factory=dict)
-    #: It has gone on from every state that it has found.
-    is_exhausted: bool = False
     #: The pairs that were not played from all their start states.
     untried: list[tuple[str, ...]] = field(default_factory=list)
-    #: The last refusal on a later state, and whether it has ended the search.
+    #: A refusal on a later state, and whether it has ended the search.
     error: str = ""
     is_cut_short: bool = False
     #: As in `Evidence`, but seen only on the later states.

@@ -83,6 +83,8 @@ def _search(summary: Summary, most: int | None) -> str:
     if not reach.repeats:
         return "No conflict needs other rows than the first. Nothing was repeated."
     text = f"No conflict needs a state that the search missed. It sampled up to {counted(reach.repeats, 'repeat')}."
+    if len(summary.operations) > 1:
+        text += " Only some mixes of operations were tried."
     for times in sorted(set(reach.endless.values())):
         names = [name for name, count in reach.endless.items() if count == times]
         text += f" After {times}, no limit had stopped {some(names, most)}."
@@ -93,4 +95,4 @@ def _search(summary: Summary, most: int | None) -> str:
         text += f" Repeats ended where a client could do nothing: {some(ends, most)}. Seed more clients."
     if reach.error:
         return f"{text} The search is incomplete: on a later state, {reach.error}."
-    return text if reach.is_exhausted else f"{text} Only some mixes of operations were tried."
+    return text

@@ -2,7 +2,7 @@
 
 A *walk* repeats one transaction on one database. Along the way, we run the transactions that use what it writes. Where
 one of them first behaves in a new way, the states before and after that step become start states for its pairs. New
-walks then begin at the later state. All bounds are in steps, so the result is the same on every machine.
+walks then begin at both states. All bounds are in steps, so the result is the same on every machine.
 """
 
 from __future__ import annotations
@@ -11,24 +11,19 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import replace
-from itertools import chain, combinations
+from itertools import combinations
 from typing import NamedTuple
 
 from pghc.cluster import Progress
-from pghc.errors import BadInput
-from pghc.explore._executors.contract import TooSlow
 from pghc.explore._model.evidence import Reach
-from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import FIRST_ROWS, Row, StartState, tables_in
+from pghc.explore._model.rows import FIRST_ROWS, StartState, tables_in
 from pghc.explore._model.transaction import Transaction
-from pghc.explore._model.usage import Usage
-from pghc.explore._model.values import Column, text_in
+from pghc.explore._model.values import Column
 from pghc.explore._replication.regions import Regions
-from pghc.explore._search.conduct import Sample, sample_of
+from pghc.explore._search.conduct import Sample
+from pghc.explore._search.sampler import Sampler, is_too_large, key_of
 from pghc.explore._wording import printable
 
-#: Every run must load its start state, so a walk ends once it has changed so many rows, or letters in them.
-MOST_CHANGES, MOST_LETTERS = 2_000, 500_000
 #: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps.
 SHORT_WALK = 12
 #: The walks that begin at later states may together take so many times `repeats` steps.
@@ -55,15 +50,14 @@ class StartStateSearch:
         self, regions: Regions, transactions: Sequence[Transaction], ignored: Collection[Column], repeats: int
     ) -> None:
         self.reach = Reach(repeats)
-        self._regions, self._transactions, self._ignored = regions, transactions, ignored
-        self._usage = {transaction.name: Usage() for transaction in transactions}
-        self._first_rows_of: dict[str, set[Row]] = {}
+        self._transactions = transactions
+        self._sampler = Sampler(regions, transactions, ignored)
+        self._usage = self._sampler.usage
         self._with_client: set[str] = set()
-        self._refused: set[str] = set()
-        self._samples: dict[Hashable, Sample] = {}
         self._known: set[Hashable] = set()
         self._walks: deque[_Walk] = deque()
         self._rivals: deque[_Walk] = deque()  # they wait until no other walk is left
+        self._steps_to_reorder = repeats
         self._meetings: dict[Hashable, Lead] = {}  # one transaction has changed how the other behaves
         self._neighbours: dict[Hashable, Lead] = {}
 
@@ -71,7 +65,7 @@ class StartStateSearch:
     def leads(self) -> list[Lead]:
         """The most promising first. Pairs that may be refused are last, because a refusal ends all runs."""
         leads = (self._meetings | self._neighbours).values()
-        return sorted(leads, key=lambda lead: any(transaction.name in self._refused for transaction in lead.pair))
+        return sorted(leads, key=lambda lead: any(member.name in self._sampler.refusals for member in lead.pair))
 
     def run(self, progress: Progress) -> None:
         """Raises `TooSlow`."""
@@ -83,23 +77,20 @@ class StartStateSearch:
                 self._walk(_Walk(FIRST_ROWS, transaction, is_one_client=True))
         progress("searching on from the states that were found")
         self._take_turns()
-        most_steps = len(self._samples) + DEEPER_WALKS * self.reach.repeats
-        while (waiting := self._walks or self._rivals) and len(self._samples) < most_steps:
+        most_steps = self._sampler.steps + DEEPER_WALKS * self.reach.repeats
+        while (waiting := self._walks or self._rivals) and self._sampler.steps < most_steps:
             self._walk(waiting.popleft())
-        self.reach.is_exhausted = not waiting
+        self.reach.error = next(iter(self._sampler.refusals.values()), "")
 
     def _survey_first_rows(self) -> None:
-        firsts = [self._sample(FIRST_ROWS, transaction) for transaction in self._transactions]
-        for transaction, first in zip(self._transactions, firsts, strict=True):
-            self._first_rows_of[transaction.name] = {row.identity for row in first.effect.removed}
-        self._samples.clear()  # they could not know the contested rows
+        firsts = self._sampler.begin()
         picking_rows = set()
         for transaction, first in zip(self._transactions, firsts, strict=True):
-            again = self._sample(FIRST_ROWS, transaction)
+            again = self._sampler.sample(FIRST_ROWS, transaction)
             self._is_new(transaction.name, again.conduct, frozenset())
-            other = self._sample(FIRST_ROWS, replace(transaction, client=2)) if transaction.operation else again
+            other = self._sampler.sample(FIRST_ROWS, replace(transaction, client=2)) if transaction.operation else again
             is_named = isinstance(transaction.operation, str) and "CLIENT" in transaction.operation
-            if {row.identity for row in other.effect.removed} != self._first_rows_of[transaction.name]:
+            if {row.identity for row in other.effect.removed} != self._sampler.replaced[transaction.name]:
                 picking_rows.add(transaction.name)
             has_other_values = again.equal_parts(first) - again.equal_parts(other)
             if is_named or has_other_values or other.conduct != again.conduct or transaction.name in picking_rows:
@@ -118,22 +109,23 @@ class StartStateSearch:
 
     def _walk(self, walk: _Walk) -> None:
         walker, own = walk.walker, self._usage[walk.walker.name]
-        watchers = [other for other in self._transactions if other is not walker and self._uses(other, own.writes)]
-        if not (watchers or own.writes & own.reads) or not self._is_new(
-            _key(walk.start), walker.name, walk.is_one_client
-        ):
+        others = [other for other in self._transactions if other is not walker]
+        watchers = [other for other in others if self._sampler.uses(other, own.writes)]
+        has_readers = watchers or own.writes & own.reads
+        if not has_readers or not self._is_new(key_of(walk.start), walker.name, walk.is_one_client):
             return
         states = [walk.start]
         while len(states) <= self.reach.repeats:
             step = self._step(walk._replace(start=states[-1]))
             is_a_circle = any(step.after.changes == state.changes for state in states)
-            if not step.moves_on or is_a_circle or _is_too_large(step.after):
+            if not step.moves_on or is_a_circle or is_too_large(step.after):
                 break
             states.append(step.after)
         self._compare(walk, states, walker, range(1, len(states)))
-        if len(states) > self.reach.repeats or _is_too_large(step.after):
+        if len(states) > self.reach.repeats or is_too_large(step.after):
             self.reach.endless.setdefault(walker.name, len(states) - 1)
-        elif not (step.moves_on or walk.start.path) and self._sample(states[-1], walker).moves_on:  # client 1 still can
+        elif not (step.moves_on or walk.start.path) and self._sampler.sample(states[-1], walker).moves_on:
+            # Client 1 could go on, so no limit has ended the walk
             self.reach.unknown_clients[walker.name] = _new_client(states[-1])
         doubling = [2**power for power in range(len(states).bit_length()) if 2**power < len(states) - 1]
         is_again = walk.is_one_client or bool(walk.start.path)  # then its ends must do
@@ -146,7 +138,9 @@ class StartStateSearch:
 
         def at(index: int) -> Sample:
             state = states[min(index, len(states) - 1)]
-            return self._step(walk._replace(start=state)) if other is walk.walker else self._sample(state, other)
+            return (
+                self._step(walk._replace(start=state)) if other is walk.walker else self._sampler.sample(state, other)
+            )
 
         def differs(index: int) -> bool:
             return at(index).conduct != at(last).conduct or not constant <= at(index).equal_parts(at(last))
@@ -186,77 +180,60 @@ class StartStateSearch:
                     self._add_neighbours(_Walk(previous.get(transaction.name, FIRST_ROWS), transaction))
                     self._found(walk)
                 previous[transaction.name] = state
-                if step.moves_on and not _is_too_large(step.after):
+                if step.moves_on and not is_too_large(step.after):
                     state = step.after
                     movers.append(transaction)
             steps += len(self._transactions)
-            if len(movers) < 2 or not any(map(self._is_read_by_others, movers)):  # the walks have covered the rest
-                return
-
-    def _is_read_by_others(self, transaction: Transaction) -> bool:
-        own = self._usage[transaction.name]
-        return any(own.writes & usage.reads for usage in self._usage.values() if usage is not own)
+            if len(movers) < 2 or not any(map(self._sampler.is_read_by_others, movers)):
+                return  # the walks have covered the rest
 
     def _add_neighbours(self, walk: _Walk) -> None:
         """The pairs of the walker with all that can meet it at the walk's start."""
         own, state = self._usage[walk.walker.name], walk.start
-        for other in self._transactions if state.path and self._writes(state, walk.walker) else ():
-            if own.meets(self._usage[other.name]) and self._writes(state, other):
+        for other in self._transactions if state.path and self._sampler.writes(state, walk.walker) else ():
+            if own.meets(self._usage[other.name]) and self._sampler.writes(state, other):
                 self._lead(self._neighbours, walk, other)
 
     def _found(self, walk: _Walk) -> None:
         """The walker behaves in a new way at the walk's start."""
         self._add_neighbours(walk)
+        self._reorder(walk)
         self._walks.appendleft(walk)
         changed = tables_in(walk.start.changes)
         waiting = [usage.reads for usage in self._usage.values() if usage.reads & changed]
         for other in self._transactions:  # it may now reach something else, or give another what that still lacks
-            if self._uses(other, changed) or any(self._usage[other.name].writes & reads for reads in waiting):
+            is_awaited = any(self._usage[other.name].writes & reads for reads in waiting)
+            if is_awaited or self._sampler.uses(other, changed):
                 self._walks.append(walk._replace(walker=other))
 
     def _add_rivals(self, walk: _Walk, limited: Transaction) -> None:
         """One step before a limit, let the others walk. They may reach a second limit, which the first has hidden."""
-        for rival in self._transactions:
-            if rival is not walk.walker and self._uses(limited, self._usage[rival.name].writes):
+        for rival in self._sampler.writers_for(limited):
+            if rival is not walk.walker:
                 self._rivals.append(walk._replace(walker=rival))
+
+    def _reorder(self, walk: _Walk) -> None:
+        """If the walker has waited for several others, then let each of them be the last to run."""
+        path = walk.start.path
+        for last in self._sampler.writers_for(walk.walker):
+            own = [step for step in path if step.name == last.name]
+            if 0 < len(own) < len(path) <= self._steps_to_reorder:
+                self._steps_to_reorder -= len(path)
+                start = self._sampler.states_along(FIRST_ROWS, [step for step in path if step not in own])[-1]
+                states = self._sampler.states_along(start, own)
+                self._compare(_Walk(start, last, walk.is_one_client), states, walk.walker, [len(states) - 1])
 
     def _lead(self, leads: dict[Hashable, Lead], walk: _Walk, other: Transaction) -> None:
         first, second = sorted([walk.walker, other], key=self._transactions.index)
         if walk.is_one_client and second.name in self._with_client:
             second = replace(second, client=1)
         if walk.start.path or second.client:  # the others have been played
-            leads[_key(walk.start), first.name, second.name, second.client] = Lead(walk.start, (first, second))
+            leads[key_of(walk.start), first.name, second.name, second.client] = Lead(walk.start, (first, second))
 
     def _step(self, walk: _Walk) -> Sample:
         if walk.is_one_client or walk.walker.name not in self._with_client:
-            return self._sample(walk.start, walk.walker)
-        return self._sample(walk.start, replace(walk.walker, client=_new_client(walk.start)))
-
-    def _sample(self, state: StartState, transaction: Transaction) -> Sample:
-        key = _key(state), transaction.name, transaction.client
-        if key not in self._samples:
-            effect, after = self._try(state, transaction)
-            self._usage[transaction.name].add(effect, self._regions.catalog.schema)
-            of_others = [rows for name, rows in self._first_rows_of.items() if name != transaction.name]
-            self._samples[key] = sample_of(effect, after, self._ignored, set[Row]().union(*of_others))
-        return self._samples[key]
-
-    def _try(self, state: StartState, transaction: Transaction) -> tuple[Effect, StartState]:
-        """If a transaction cannot be judged on this state, the others still can."""
-        try:
-            return self._regions.step(state, transaction)
-        except TooSlow:
-            raise
-        except BadInput as error:
-            self.reach.error = error.what
-            self._refused.add(transaction.name)
-            return Effect(failed=True), state
-
-    def _writes(self, state: StartState, transaction: Transaction) -> bool:
-        return bool(self._sample(state, transaction).effect.changes)
-
-    def _uses(self, transaction: Transaction, tables: set[str]) -> bool:
-        return bool(self._usage[transaction.name].tables & tables)
+            return self._sampler.sample(walk.start, walk.walker)
+        return self._sampler.sample(walk.start, replace(walk.walker, client=_new_client(walk.start)))
 
     def _is_new(self, *key: Hashable) -> bool:
         is_new = key not in self._known
@@ -267,12 +244,3 @@ class StartStateSearch:
 def _new_client(state: StartState) -> int:
     """Clients 1 and 2 are kept for the pairs."""
     return len(state.path) + 3
-
-
-def _key(state: StartState) -> Hashable:
-    return tuple((transaction.name, transaction.client) for transaction in state.path)
-
-
-def _is_too_large(state: StartState) -> bool:
-    values = chain.from_iterable(row.values for row, _ in state.changes)
-    return len(state.changes) > MOST_CHANGES or sum(map(len, map(text_in, values))) > MOST_LETTERS

@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks.oracle.comparison import compare, judge_plan, started
+from benchmarks.oracle.comparison import compare, judge_plan, judge_quotas, started
 from benchmarks.oracle.forms import FORMS
 
 #: In this program, one conflict shows only in a stored number, and one only in an answer.
@@ -26,3 +26,7 @@ def test_a_pair_that_is_unsafe_within_six_steps_is_found_or_assumed(regions):
     fates = set(judge_plan(regions, "sql", seed=5))
     assert "found later" in fates
     assert "wrong" not in fates
+
+
+def test_the_search_reaches_the_limits_of_a_generated_program(regions):
+    assert set(judge_quotas(regions, seed=15)) == {"found later"}

@@ -148,6 +148,7 @@ def test_a_step_that_waits_for_two_counts_is_reached(explored):
     close = f"insert into member select 'closed' from note having count(*) > 1 and {SEATS} > 2"
     result = explored({"sit": SIT, "note": "insert into note default values", "close": close})
     assert result["close", "close"].plain == "stops"
+    assert result["sit", "close"].plain == result["note", "close"].plain == "reader"
 
 
 def test_a_key_with_random_test_data_is_named_as_never_contested(explored):

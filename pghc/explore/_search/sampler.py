@@ -1,0 +1,93 @@
+"""Runs single transactions on one database for the search, each once per state, and learns which tables they use."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterable, Sequence
+from itertools import chain
+
+from pghc.errors import BadInput
+from pghc.explore._executors.contract import TooSlow
+from pghc.explore._model.history import Effect
+from pghc.explore._model.rows import FIRST_ROWS, Row, StartState
+from pghc.explore._model.transaction import Transaction
+from pghc.explore._model.usage import Usage
+from pghc.explore._model.values import Column, text_in
+from pghc.explore._replication.regions import Regions
+from pghc.explore._search.conduct import Sample, sample_of
+
+#: Every run must load its start state, so a walk ends once it has changed so many rows, or letters in them.
+MOST_CHANGES, MOST_LETTERS = 2_000, 500_000
+
+
+class Sampler:
+    """The methods that run a transaction raise `TooSlow`. All dictionaries have a transaction's name as their key."""
+
+    def __init__(self, regions: Regions, transactions: Sequence[Transaction], ignored: Collection[Column]) -> None:
+        self.usage = {transaction.name: Usage() for transaction in transactions}
+        #: The first rows that it updates or deletes.
+        self.replaced: dict[str, set[Row]] = {}
+        #: Why it could not be judged on some state.
+        self.refusals: dict[str, str] = {}
+        self._regions, self._transactions, self._ignored = regions, transactions, ignored
+        self._samples: dict[Hashable, Sample] = {}
+
+    @property
+    def steps(self) -> int:
+        return len(self._samples)
+
+    def begin(self) -> list[Sample]:
+        """Run each transaction on the first rows."""
+        firsts = [self.sample(FIRST_ROWS, transaction) for transaction in self._transactions]
+        for transaction, first in zip(self._transactions, firsts, strict=True):
+            self.replaced[transaction.name] = {row.identity for row in first.effect.removed}
+        self._samples.clear()  # they could not know the contested rows
+        return firsts
+
+    def sample(self, state: StartState, transaction: Transaction) -> Sample:
+        key = key_of(state), transaction.name, transaction.client
+        if key not in self._samples:
+            effect, after = self._try(state, transaction)
+            self.usage[transaction.name].add(effect, self._regions.catalog.schema)
+            of_others = [rows for name, rows in self.replaced.items() if name != transaction.name]
+            self._samples[key] = sample_of(effect, after, self._ignored, set[Row]().union(*of_others))
+        return self._samples[key]
+
+    def states_along(self, start: StartState, path: Iterable[Transaction]) -> list[StartState]:
+        states = [start]
+        for transaction in path:
+            step = self.sample(states[-1], transaction)
+            if step.moves_on and not is_too_large(step.after):
+                states.append(step.after)
+        return states
+
+    def writes(self, state: StartState, transaction: Transaction) -> bool:
+        return bool(self.sample(state, transaction).effect.changes)
+
+    def uses(self, transaction: Transaction, tables: set[str]) -> bool:
+        return bool(self.usage[transaction.name].tables & tables)
+
+    def writers_for(self, user: Transaction) -> list[Transaction]:
+        return [other for other in self._transactions if self.uses(user, self.usage[other.name].writes)]
+
+    def is_read_by_others(self, transaction: Transaction) -> bool:
+        own = self.usage[transaction.name]
+        return any(own.writes & usage.reads for usage in self.usage.values() if usage is not own)
+
+    def _try(self, state: StartState, transaction: Transaction) -> tuple[Effect, StartState]:
+        """If a transaction cannot be judged on this state, the others still can."""
+        try:
+            return self._regions.step(state, transaction)
+        except TooSlow:
+            raise
+        except BadInput as error:
+            self.refusals[transaction.name] = error.what
+            return Effect(failed=True), state
+
+
+def key_of(state: StartState) -> Hashable:
+    return tuple((transaction.name, transaction.client) for transaction in state.path)
+
+
+def is_too_large(state: StartState) -> bool:
+    values = chain.from_iterable(row.values for row, _ in state.changes)
+    return len(state.changes) > MOST_CHANGES or sum(map(len, map(text_in, values))) > MOST_LETTERS
