@@ -113,7 +113,7 @@ def test_a_value_that_doubles_ends_its_walk(explored):
 
 def test_two_operations_meet_on_the_row_of_one_client(explored):
     operations = {name: sending(f"update job set state = '{name}' where id = {{}}") for name in "ab"}
-    result = explored({}, operations=operations)
+    result = explored({}, operations=operations, repeats=1)
     assert (result["a", "b"].plain, result.warnings) == ("differ", [])
 
 
