@@ -92,7 +92,8 @@ def _search(summary: Summary, most: int | None) -> str:
         text += " A higher `repeats` goes further."
     if reach.unknown_clients:
         ends = (f"{name} at CLIENT {client}" for name, client in reach.unknown_clients.items())
-        text += f" Repeats ended where a client could do nothing: {some(ends, most)}. Seed more clients."
+        text += f" Repeats ended where a new client could do nothing: {some(ends, most)}."
+        text += " If CLIENT picks a row, seed more such rows."
     if reach.error:
         return f"{text} The search is incomplete: on a later state, {reach.error}."
     return text
