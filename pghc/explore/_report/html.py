@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from html import escape
+from typing import NamedTuple
 
 from pghc.explore._analysis.causes import RootCause
 from pghc.explore._analysis.summary import Summary
@@ -18,8 +19,29 @@ from pghc.explore._report.text import Page
 from pghc.explore._report.values import WORDS
 from pghc.explore._wording import printable, title
 
-_COLOURS = {"stops": "#8B0000", "differ": "#B34700", "unserial": "#8E3A8E", "reader": "#0060A0", "unknown": "#666666"}
-_LETTERS = {"stops": "S", "differ": "D", "unserial": "N", "reader": "R", "unknown": "?", "safe": "·"}
+
+class _Mark(NamedTuple):
+    """A cell of the matrix."""
+
+    letter: str
+    meaning: str
+    colour: str = ""
+
+    @property
+    def style(self) -> str:
+        return "text-align: center" + (f"; color: white; background: {self.colour}" if self.colour else "")
+
+
+_MARKS = {
+    "stops": _Mark("S", WORDS["stops"], "#8B0000"),
+    "differ": _Mark("D", WORDS["differ"], "#B34700"),
+    "unserial": _Mark("N", WORDS["unserial"], "#8E3A8E"),
+    "reader": _Mark("R", WORDS["reader"], "#0060A0"),
+    "unknown": _Mark("?", WORDS["unknown"], "#666666"),
+    "safe": _Mark("·", WORDS["safe"]),
+}
+_UNTRIED = _Mark("○", "no finding, but some start states were not played")
+
 _LEFT = "text-align: left"
 #: It marks a file as ours.
 PAGE_TITLE = "<title>pghc explore</title>"
@@ -88,21 +110,20 @@ def _matrix(summary: Summary) -> str:
         if len(result.trial.names) == 2:
             pair = frozenset(result.trial.names)
             found[pair] = worst([found.get(pair, "safe"), result.findings["marked"]])
+    marks = {pair: _MARKS[finding] for pair, finding in found.items()}
+    for names in summary.surveys[0].evidence.reach.untried:
+        if found.get(frozenset(names)) == "safe":
+            marks[frozenset(names)] = _UNTRIED
     rows = ["<td></td>" + "".join(f"<th>{number}</th>" for number in range(1, len(summary.operations) + 1))]
     for number, one in enumerate(summary.operations, 1):
         rows.append(f'<th style="{_LEFT}; white-space: nowrap">{number}. {escape(printable(one))}</th>')
         for other in summary.operations:
-            finding = found.get(frozenset([one, other]))
-            tip = escape(f"{title([one, other])}: {WORDS[finding] if finding else 'not explored'}")
-            rows[-1] += f'<td title="{tip}" style="{_filled(finding)}">{_LETTERS[finding] if finding else ""}</td>'
-    keys = [
-        f'<span style="{_filled(finding)}">&ensp;{_LETTERS[finding]}&ensp;</span> {WORDS[finding]}' for finding in WORDS
-    ]
+            mark = marks.get(frozenset([one, other]), _Mark("", "not explored"))
+            tip = escape(f"{title([one, other])}: {mark.meaning}")
+            rows[-1] += f'<td title="{tip}" style="{mark.style}">{mark.letter}</td>'
+    legend = dict.fromkeys([*_MARKS.values(), *marks.values()])
+    keys = [f'<span style="{mark.style}">&ensp;{mark.letter}&ensp;</span> {mark.meaning}' for mark in legend]
     return f"{_scrolling(rows)}<p>{'&emsp;'.join(keys)}</p>" if found else ""
-
-
-def _filled(finding: Finding | None) -> str:
-    return "text-align: center" + (f"; color: white; background: {_COLOURS[finding]}" if finding in _COLOURS else "")
 
 
 def _table(cells: Sequence[Line]) -> str:

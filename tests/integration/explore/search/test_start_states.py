@@ -161,6 +161,13 @@ def test_an_operation_that_lacks_its_earlier_steps_points_at_only(explored):
     assert "may need rows from one that `only`" in str(exploration.run_on(explored.func.regions, print, lambda: None))
 
 
+def test_the_page_does_not_call_a_pair_with_unplayed_states_safe(explored):
+    work = {"a": f"insert into seat select where {SEATS} < 2", "b": SIT, "c": SIT}
+    result = explored(work | {"d": f"insert into note select where {SEATS} < 1"}, repeats=2)
+    untried = [pair for pair in assumed(result, "untried")[0].pairs if result[pair].plain == "safe"]
+    assert f"{' + '.join(untried[0])}: no finding, but some start states" in result.html()
+
+
 def test_an_accepted_cause_hides_no_limit(explored):
     work = {"sit": f"update job set state = now() where id = 1; insert into seat select where {SEATS} < 4"}
     assert not explored(work, accept={"column: job.state": "Known."})
