@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections import Counter
+from functools import partial
 
 from benchmarks.oracle.comparison import compare, judge_plan, judge_quotas, started
 from benchmarks.oracle.forms import FORMS
@@ -18,20 +19,17 @@ def main() -> int:
     parser.add_argument("--plan", action="store_true", help="judge the search for start states, and the assumptions")
     arguments = parser.parse_args()
     first, last = arguments.seeds
+    judge = judge_plan if arguments.plan else _counted
+    judges = {form: partial(judge, form=form) for form in arguments.forms}
+    if arguments.plan:
+        judges["quotas"] = partial(judge_quotas)
     total: Counter[str] = Counter()
-    for form in arguments.forms:
+    for name, judged in judges.items():
         counts: Counter[str] = Counter()
         with started() as regions:
             for seed in range(first, last + 1):
-                counts.update(judge_plan(regions, form, seed) if arguments.plan else _counted(regions, form, seed))
-        _print(form, counts)
-        total.update(counts)
-    if arguments.plan:
-        counts = Counter()
-        with started() as regions:
-            for seed in range(first, last + 1):
-                counts.update(judge_quotas(regions, seed))
-        _print("quotas", counts)
+                counts.update(judged(regions, seed=seed))
+        _print(name, counts)
         total.update(counts)
     _print("all forms", total)
     return 1 if total["wrong"] else 0

@@ -35,8 +35,13 @@ class Routing:
     uncured: tuple[str, ...] = ()
 
 
-def groups_for(outcomes: Iterable[Outcome], accepted: Sequence[Conflict]) -> Groups:
-    """The groups that cure all that order can cure, apart from the ``accepted`` conflicts."""
+def groups_for(
+    outcomes: Iterable[Outcome], accepted: Sequence[Conflict], unproven: Sequence[Sequence[str]] = ()
+) -> Groups:
+    """The groups that cure all that order can cure, apart from the ``accepted`` conflicts.
+
+    Two groups become one if an ``unproven`` pair lies between them.
+    """
     excused: dict[Outcome, set[Topic]] = {}
     for outcome in sorted(outcomes, key=lambda outcome: len(outcome.trial.names)):
         if not outcome.collisions:
@@ -49,6 +54,10 @@ def groups_for(outcomes: Iterable[Outcome], accepted: Sequence[Conflict]) -> Gro
         for outcome, topics in excused.items():
             if _remaining(outcome, groups) - topics:
                 groups = joined(groups, least_order(outcome, groups, topics))
+                is_proven = False
+        for pair in unproven:
+            if sum(not group.isdisjoint(pair) for group in groups) > 1:
+                groups = joined(groups, pair)
                 is_proven = False
     return groups
 

@@ -28,6 +28,7 @@ class Summary:
         self.ordered = [transaction.name for transaction in transactions if transaction.is_ordered]
         self.outcomes = list(chain.from_iterable(survey.outcomes for survey in surveys))
         self.results = list(chain.from_iterable(survey.results for survey in surveys))
+        self.unproven = sorted({result.trial.names for result in self.results if result.is_unproven})
         self.left_out = surveys[0].evidence.left_out
         self.orders = sum(survey.evidence.orders for survey in surveys)
         self.entries = [entry_of(name, reason, [*self.operations, *self.left_out]) for name, reason in accepted.items()]
@@ -51,10 +52,9 @@ class Summary:
     @cached_property
     def plan(self) -> Routing:
         """It holds for all replications."""
-        groups = groups_for(self.outcomes, [conflict for conflict in self.conflicts if conflict.entry])
+        groups = groups_for(self.outcomes, [conflict for conflict in self.conflicts if conflict.entry], self.unproven)
         untested = set[str]().union(*(outcome.untested for outcome in self.outcomes))
-        unproven = set[str]().union(*(result.trial.names for result in self.results if result.is_unproven))
-        untested |= unproven.difference(*groups)
+        untested |= set[str]().union(*self.unproven).difference(*groups)
         free = set(self.operations).difference(untested, *groups)
         concerned = set[str]().union(*(cause.operations for cause in self.incurable))
         for warning in self.open_warnings:

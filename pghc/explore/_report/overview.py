@@ -21,9 +21,8 @@ def verdict_of(summary: Summary) -> str:
     everyone = {result.trial.names for result in summary.results}
     causes = [cause for cause in summary.causes if cause.is_open]
     left = f"{counted(len(causes), 'cause')} and {counted(len(summary.open_warnings), 'warning')} are open."
-    unproven = {result.trial.names for result in summary.results if result.is_unproven}
-    if summary.is_passed and unproven:
-        return f"Passed, but the search could not show {counted(len(unproven), 'pair')} to be safe."
+    if summary.is_passed and summary.unproven:
+        return f"Passed, but the search could not show {counted(len(summary.unproven), 'pair')} to be safe."
     if summary.is_passed:
         return "Passed: all that was found is ordered or accepted." if summary.causes or summary.warnings else "Passed."
     if all(cause.findings["marked"] == "unknown" for cause in causes):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
+from itertools import chain
 from typing import Literal, NamedTuple
 
 from pghc.explore._checker.ignored_columns import without
@@ -20,6 +21,8 @@ Part = tuple[Place, int]
 WriteKind = Literal["insert", "update", "delete"]
 
 MOST_WORDS = 100
+#: Every run must load its start state, so a walk ends once it has changed so many rows, or letters in them.
+MOST_CHANGES, MOST_LETTERS = 2_000, 500_000
 _DAY = 24 * 60 * MINUTE
 #: About half a day. Round intervals lie far from this boundary, so jitter does not cross it.
 _ROUNDING = 703 * MINUTE
@@ -45,12 +48,24 @@ class Sample(NamedTuple):
     after: StartState
     moves_on: bool  # it has changed more than a time, if only in an ignored column
 
+    @property
+    def is_too_large(self) -> bool:
+        values = chain.from_iterable(row.values for row, _ in self.after.changes)
+        return len(self.after.changes) > MOST_CHANGES or sum(map(len, map(text_in, values))) > MOST_LETTERS
+
+    @property
+    def can_go_on(self) -> bool:
+        return self.moves_on and not self.is_too_large
+
     def equal_parts(self, other: Sample) -> set[Part]:
         return {part for part, values in self.values.items() if other.values.get(part) == values}
 
 
 def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], contested: set[Row]) -> Sample:
-    """A time counts by its days from now, so that the search takes the same steps however fast it runs."""
+    """A time counts by its days from now, so that a time that comes from the clock is the same in every run.
+
+    One run cannot tell it from a fixed time, whose count changes once a day. That may add a start state.
+    """
 
     def in_days(stamp: Stamp) -> Time | None:
         if not isinstance(stamp, Moment):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
-from itertools import chain
 
 from pghc.errors import BadInput
 from pghc.explore._executors.contract import TooSlow
@@ -11,12 +10,9 @@ from pghc.explore._model.history import Effect
 from pghc.explore._model.rows import FIRST_ROWS, Row, StartState
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.usage import Usage
-from pghc.explore._model.values import Column, text_in
+from pghc.explore._model.values import Column
 from pghc.explore._replication.regions import Regions
 from pghc.explore._search.conduct import Sample, sample_of
-
-#: Every run must load its start state, so a walk ends once it has changed so many rows, or letters in them.
-MOST_CHANGES, MOST_LETTERS = 2_000, 500_000
 
 
 class Sampler:
@@ -56,7 +52,7 @@ class Sampler:
         states = [start]
         for transaction in path:
             step = self.sample(states[-1], transaction)
-            if step.moves_on and not is_too_large(step.after):
+            if step.can_go_on:
                 states.append(step.after)
         return states
 
@@ -86,8 +82,3 @@ class Sampler:
 
 def key_of(state: StartState) -> Hashable:
     return tuple((transaction.name, transaction.client) for transaction in state.path)
-
-
-def is_too_large(state: StartState) -> bool:
-    values = chain.from_iterable(row.values for row, _ in state.changes)
-    return len(state.changes) > MOST_CHANGES or sum(map(len, map(text_in, values))) > MOST_LETTERS

@@ -21,7 +21,7 @@ from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
 from pghc.explore._replication.regions import Regions
 from pghc.explore._search.conduct import Sample
-from pghc.explore._search.sampler import Sampler, is_too_large, key_of
+from pghc.explore._search.sampler import Sampler, key_of
 from pghc.explore._wording import printable
 
 #: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps.
@@ -118,15 +118,16 @@ class StartStateSearch:
         while len(states) <= self.reach.repeats:
             step = self._step(walk._replace(start=states[-1]))
             is_a_circle = any(step.after.changes == state.changes for state in states)
-            if not step.moves_on or is_a_circle or is_too_large(step.after):
+            if is_a_circle or not step.can_go_on:
                 break
             states.append(step.after)
         self._compare(walk, states, walker, range(1, len(states)))
-        if len(states) > self.reach.repeats or is_too_large(step.after):
+        if len(states) > self.reach.repeats or step.is_too_large:
             self.reach.endless.setdefault(walker.name, len(states) - 1)
         elif not (step.moves_on or walk.start.path) and self._sampler.sample(states[-1], walker).moves_on:
-            # Client 1 could go on, so no limit has ended the walk
+            # No limit has ended the walk, because client 1 can go on
             self.reach.unknown_clients[walker.name] = _new_client(states[-1])
+            self._walk(_Walk(states[-1], walker, is_one_client=True))
         doubling = [2**power for power in range(len(states).bit_length()) if 2**power < len(states) - 1]
         is_again = walk.is_one_client or bool(walk.start.path)  # then its ends must do
         stops = [*(doubling[:1] if is_again else doubling), len(states) - 1]
@@ -180,7 +181,7 @@ class StartStateSearch:
                     self._add_neighbours(_Walk(previous.get(transaction.name, FIRST_ROWS), transaction))
                     self._found(walk)
                 previous[transaction.name] = state
-                if step.moves_on and not is_too_large(step.after):
+                if step.can_go_on:
                     state = step.after
                     movers.append(transaction)
             steps += len(self._transactions)

@@ -137,6 +137,11 @@ def test_the_plan_names_the_first_client_that_the_seed_lacks(explored, limit, is
     assert ("could do nothing" in search.text) == ("note at CLIENT 6" in search.text) == is_named
 
 
+def test_a_limit_is_reached_if_the_client_is_also_an_amount(explored):
+    spend = sending("insert into seat (n) select {0} from seat having coalesce(sum(n), 0) + {0} <= 17")
+    assert not explored({}, operations={"spend": spend}, repeats=6)
+
+
 def test_a_run_across_midnight_says_so_and_still_passes(explored):
     exploration = Exploration(sources.read([{"sit": SIT}]), began=datetime.now(UTC) - timedelta(days=1))
     result = exploration.run_on(explored.func.regions, print, lambda: None)
@@ -214,6 +219,15 @@ def test_a_pair_in_which_nothing_happened_is_not_safe(explored):
     assert (bool(result), result["a", "b"].plain) == (True, "unknown")
     assert assumed(result, "idle")[0].pairs == (("a", "b"),)
     assert "could not show 1 pair to be safe" in result.html()
+
+
+def test_a_pair_that_stays_unknown_is_not_split_over_two_groups(explored):
+    work = {name: f"insert into purchase values (1, '{name}')" for name in ("one", "two")}
+    for name, state in [("a", "one"), ("b", "two")]:
+        work[name] = f"insert into member select state from purchase where state = '{state}'"
+    result = explored(work, accept={"reader: purchase": "Known.", "reader: member": "Known."})
+    assert result["a", "b"].plain == "unknown"
+    assert ("a", "b") in result.plan.groups
 
 
 def test_the_plan_names_operations_that_missed_each_other_by_their_ids(explored):
