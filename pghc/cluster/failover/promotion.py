@@ -129,16 +129,13 @@ def _standings(view: View, names: Sequence[str]) -> dict[str, tuple[int, str, in
         end = time.monotonic() + PATIENCE_SECONDS
         with suppress(ClusterError), connected(view, name) as connection:
             connection.execute(resume)
-            settled, before = False, None
+            settled = False
             while row := connection.execute(query).fetchone():
                 found[name] = row[:4]
                 if settled or time.monotonic() > end:  # asked twice, as a query sees the data of its start
                     break
-                settled, pause = row[-1], 0.02
-                if settled is None:  # restarted, and nothing received since: it replays its files until it stops moving
-                    settled, pause = row == before, 0.2
-                before = row
-                time.sleep(0 if settled else pause)
+                settled = row[-1]  # null until a restarted replica has replayed its files, and asks for more
+                time.sleep(0 if settled else 0.02)
     return found
 
 

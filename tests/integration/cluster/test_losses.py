@@ -236,6 +236,33 @@ def test_a_reader_that_is_too_far_behind_is_given_up_and_made_good_for(lossy: Em
 
 
 @pytest.mark.exhaustive
+def test_a_restarted_replica_is_judged_by_all_its_files_however_slowly_it_replays_them(lossy):
+    region = lossy.topology.region(lossy.topology.names[0])
+    view = lossy.view(region.name)
+    slow = next(name for name in region.databases if name != view.primary())
+
+    def delay_replay(by):
+        with connected(view, slow) as connection:
+            connection.execute(f"alter system set recovery_min_apply_delay = {by}")
+            connection.execute("select pg_reload_conf()")
+
+    delay_replay("'6s'")
+    try:
+        with open_writer("causal", view) as writer:
+            writer.append(new_request_id(), 60)
+        with Reader(view, view.primary()) as primary:
+            position = primary.cursor().position
+        end = write_log(view, megabytes=1)
+        with connected(view, slow) as replica:
+            until("it receives that", lambda: value(replica, "select pg_last_wal_receive_lsn() - '0/0'") >= end)
+        lossy.kill(slow)
+        lossy.start(slow)
+        assert promotion._standings(view, [slow])[slow][-1] == position
+    finally:
+        delay_replay("default")
+
+
+@pytest.mark.exhaustive
 def test_a_replica_whose_replay_is_paused_replays_what_it_has_before_it_is_promoted(lossy: Embedded) -> None:
     """It has received what the region has reported for that, and needs nothing of the log."""
     region = lossy.topology.region(lossy.topology.names[0])

@@ -16,14 +16,6 @@ from pghc.plumbing import terms
 from pghc.plumbing.terms import Term
 
 
-def test_a_restarted_replica_is_judged_after_it_has_replayed_its_own_files(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It has received nothing since its start, so only the end of its progress tells that it is done."""
-    answers = iter([(1, "", size, position, None) for size, position in ((100, 1), (200, 5), (300, 9), (300, 9))])
-    connection = Mock(**{"execute.return_value.fetchone": lambda: next(answers, (1, "", 300, 9, None))})
-    monkeypatch.setattr(promotion, "connected", lambda *_: nullcontext(connection))
-    assert promotion._standings(Mock(), ["it"]) == {"it": (1, "", 300, 9)}
-
-
 @pytest.mark.parametrize("happened", [True, False])
 def test_a_term_whose_beginning_was_not_answered_has_begun_when_a_promotion_goes_on(
     monkeypatch: pytest.MonkeyPatch, happened: bool
