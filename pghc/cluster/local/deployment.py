@@ -249,10 +249,10 @@ class LocalDeployment:
         )
         self.write(directory / "postgresql.conf", conf)
         self.write(directory / "pg_hba.conf", settings.pg_hba())
-        self._forget_old_process(directory)
 
-    def _forget_old_process(self, directory: Path) -> None:
+    def forget_old_process(self, node: Node) -> None:
         """Delete ``postmaster.pid`` unless its server runs. A crash leaves it empty, or with another process's id."""
+        directory = self.data / node.name
         if not runs_in(directory):
             forget_shared_memory(directory)
             (directory / "postmaster.pid").unlink(missing_ok=True)

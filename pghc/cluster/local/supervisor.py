@@ -403,6 +403,7 @@ class Supervisor:
         if node.role == "zookeeper" and not (self._deployment.data / node.name).exists():
             self._deployment.configure(self._running_wan())
         try:
+            self._deployment.forget_old_process(node)
             self._servers[node.name] = self._processes.start(self._deployment.command(node), self._files.log(node.name))
         except OSError as error:
             what = f"{node.name} could not be started: {error}"

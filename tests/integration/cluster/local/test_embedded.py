@@ -36,6 +36,7 @@ from pghc.plumbing.reader import Reader
 from pghc.plumbing.zookeeper import connect
 from pghc.topology import Topology
 from tests.helpers.clusters import begun
+from tests.helpers.replacing import data_of
 from tests.helpers.waiting import Stalls, eventually, lives, until
 
 ROOT = os.geteuid() == 0
@@ -262,6 +263,15 @@ def test_round_trips_of_a_query_are_the_topologys_within_five_percent(shared: Em
 
 
 # Death and healing
+
+
+def test_a_killed_server_starts_although_another_process_now_has_its_id(shared):
+    lock = data_of(shared) / "r2-replica-1/postmaster.pid"
+    shared.kill("r2-replica-1")
+    _, rest = lock.read_text().split("\n", 1)
+    lock.write_text(f"{node(shared, 'r1-primary').pid}\n{rest}")
+    shared.start("r2-replica-1")
+    assert node(shared, "r2-replica-1").accessible
 
 
 def test_killed_servers_are_reported_and_healed_by_up_on_their_ports(shared: Embedded) -> None:
