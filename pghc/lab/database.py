@@ -258,8 +258,13 @@ class Database:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _type: object = None, failure: BaseException | None = None, *_: object) -> None:
+        try:
+            self.close()
+        except PghcError as error:
+            if failure is None:
+                raise
+            failure.add_note(f"Also, {error}")  # the block's own error tells what went wrong first
 
     def __repr__(self) -> str:
         return f"<Database {self.name} in {', '.join(self.regions)}>"

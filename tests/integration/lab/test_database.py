@@ -139,6 +139,8 @@ def test_a_drop_that_one_primary_refuses_is_reported_and_another_call_completes_
         try:
             with pytest.raises(ClusterError, match="not dropped everywhere: eu-west-primary: cannot drop a template"):
                 db.close()
+            with pytest.raises(KeyError, match=r"Also, .* not dropped everywhere"), db:
+                raise KeyError("a failed drop does not hide the error of the block")
         finally:
             admin.execute(f"alter database {db.name} is_template false")
     db.close()
