@@ -1,0 +1,36 @@
+"""Thresholds that show only in a word, in the shape of an answer, or when several transactions take turns."""
+
+import pytest
+
+from tests.helpers.exploring import exploring
+
+SCHEMA = "".join(
+    f"create table {table} (id uuid primary key default gen_random_uuid(), body text);"
+    for table in ("seat", "note", "guest")
+)
+SIT = "insert into seat default values"
+SEATS = "(select count(*) from seat)"
+
+
+@pytest.fixture(scope="module")
+def explored():
+    with exploring(SCHEMA) as explorer:
+        yield explorer
+
+
+def test_a_word_that_changes_beside_a_counter_is_a_threshold(explored):
+    price = f"case when {SEATS} >= 4 and count(*) = 0 then 'free' else 'paid' end"
+    order = f"insert into note (body) select {SEATS} || ' seats: ' || {price} from note"
+    result = explored({"sit": SIT, "order": order}, repeats=5)
+    assert result["order", "order"].plain == "unserial"
+
+
+def test_a_further_statement_that_finds_a_row_is_a_threshold(explored):
+    sit = f"{SIT} returning 'seated' as state; select 'winner' as prize where {SEATS} = 4"
+    assert explored({"sit": sit}, repeats=5)["sit", "sit"].plain == "unserial"
+
+
+def test_a_limit_that_only_turns_reach_is_played_from_the_turn_before(explored):
+    invite = f"insert into guest select from guest having least(count(*), {SEATS}, (select count(*) from note)) < 3"
+    result = explored({"sit": SIT, "note": "insert into note default values", "invite": invite}, repeats=12)
+    assert result["invite", "invite"].plain == "unserial"
