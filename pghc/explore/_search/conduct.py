@@ -5,16 +5,19 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
+from functools import partial
 from itertools import chain
 from typing import Literal, NamedTuple
 
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._model.history import Effect
 from pghc.explore._model.rows import Row, StartState, net
-from pghc.explore._model.times_and_uuids import MINUTE, STAMP, Moment, Stamp, with_symbols
-from pghc.explore._model.values import Column, Field, Time, Value, text_in
+from pghc.explore._model.times_and_uuids import STAMP, with_symbols
+from pghc.explore._model.values import Column, Field, Value, text_in
+from pghc.explore._search.coarse_times import exact_offsets, in_days
 
-#: A column, the path of a field in the answer, or a table for its number of rows. None stands for the set of places.
+#: A column, the path of a field in the answer, a table for its number of rows, or "now()" for the offsets from it.
+#: None stands for the set of places.
 Place = Column | tuple[str, ...] | str | None
 #: A place and the number of a word in it, or 0 for the whole value. In "Order 17: free", only some words are constant.
 Part = tuple[Place, int]
@@ -23,9 +26,6 @@ WriteKind = Literal["insert", "update", "delete"]
 MOST_WORDS = 100
 #: Every run must load its start state, so a walk ends once it has changed so many rows, or letters in them.
 MOST_CHANGES, MOST_LETTERS = 2_000, 500_000
-_DAY = 24 * 60 * MINUTE
-#: About half a day. Round intervals lie far from this boundary, so jitter does not cross it.
-_ROUNDING = 703 * MINUTE
 #: Random tokens contain none of these separators, so they do not change the numbers of the other words.
 _WORD = re.compile(r'[^\s,"]+')
 
@@ -62,24 +62,15 @@ class Sample(NamedTuple):
 
 
 def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], contested: set[Row]) -> Sample:
-    """A time counts by its days from now, so that a time that comes from the clock is the same in every run.
-
-    One run cannot tell it from a fixed time, whose count changes once a day. That may add a start state.
-    """
-
-    def in_days(stamp: Stamp) -> Time | None:
-        if not isinstance(stamp, Moment):
-            return None
-        return Time(None, (stamp.at - effect.clock.now + _ROUNDING) // _DAY * _DAY)
-
     def coarse(where: Field, value: Value) -> Value:
-        return with_symbols(value, in_days)
+        return with_symbols(value, partial(in_days, clock=effect.clock))
 
     changes = net((row.rewritten(coarse), count) for row, count in effect.changes)
     seen = Effect(tuple(without(ignored, changes)), effect.answer.rewritten(coarse))
     values = _values(seen)
     for table, rows in Counter(row.table.name for row, _ in effect.changes).items():
         values[table] = {str(rows)}
+    values["now()"] = {str(sorted(exact_offsets(effect)))}
     replaced = {row.identity for row in effect.removed}
     conduct = Conduct(effect.failed, bool(effect.answer), frozenset(_writes(seen)), frozenset(contested & replaced))
     return Sample(conduct, _by_part(values), effect, after, bool(changes))

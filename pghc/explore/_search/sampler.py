@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection, Hashable, Iterable, Sequence
 
 from pghc.errors import BadInput
@@ -12,6 +13,7 @@ from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.usage import Usage
 from pghc.explore._model.values import Column
 from pghc.explore._replication.regions import Regions
+from pghc.explore._search.coarse_times import BLUR_SECONDS, is_ambiguous
 from pghc.explore._search.conduct import Sample, sample_of
 
 
@@ -43,6 +45,9 @@ class Sampler:
         key = key_of(state), transaction.name, transaction.client
         if key not in self._samples:
             effect, after = self._try(state, transaction)
+            if is_ambiguous(effect):
+                time.sleep(2 * BLUR_SECONDS)
+                effect, after = self._try(state, transaction)
             self.usage[transaction.name].add(effect, self._regions.catalog.schema)
             of_others = [rows for name, rows in self.replaced.items() if name != transaction.name]
             self._samples[key] = sample_of(effect, after, self._ignored, set[Row]().union(*of_others))

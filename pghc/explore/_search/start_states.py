@@ -7,11 +7,11 @@ walks then begin at both states. All bounds are in steps, so the result is the s
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import replace
 from itertools import combinations
+from math import ceil
 from typing import NamedTuple
 
 from pghc.cluster import Progress
@@ -20,14 +20,17 @@ from pghc.explore._model.rows import FIRST_ROWS, StartState, tables_in
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
 from pghc.explore._replication.regions import Regions
-from pghc.explore._search.conduct import Sample
+from pghc.explore._search.conduct import Part, Sample
 from pghc.explore._search.sampler import Sampler, key_of
+from pghc.explore._search.thresholds import Series
 from pghc.explore._wording import printable
 
 #: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps.
 SHORT_WALK = 12
 #: The walks that begin at later states may together take so many times `repeats` steps.
 DEEPER_WALKS = 4
+#: Enough turns to tell a counter from a value that changes once.
+FEW_ROUNDS = 3
 
 
 class Lead(NamedTuple):
@@ -54,6 +57,7 @@ class StartStateSearch:
         self._sampler = Sampler(regions, transactions, ignored)
         self._usage = self._sampler.usage
         self._with_client: set[str] = set()
+        self._noise: dict[str, set[Part]] = {}
         self._known: set[Hashable] = set()
         self._walks: deque[_Walk] = deque()
         self._rivals: deque[_Walk] = deque()  # they wait until no other walk is left
@@ -76,7 +80,7 @@ class StartStateSearch:
             if transaction.name in self._with_client:
                 self._walk(_Walk(FIRST_ROWS, transaction, is_one_client=True))
         progress("searching on from the states that were found")
-        self._take_turns()
+        self._mix()
         most_steps = self._sampler.steps + DEEPER_WALKS * self.reach.repeats
         while (waiting := self._walks or self._rivals) and self._sampler.steps < most_steps:
             self._walk(waiting.popleft())
@@ -92,6 +96,7 @@ class StartStateSearch:
             is_named = isinstance(transaction.operation, str) and "CLIENT" in transaction.operation
             if {row.identity for row in other.effect.removed} != self._sampler.replaced[transaction.name]:
                 picking_rows.add(transaction.name)
+            self._noise[transaction.name] = again.values.keys() - (again.equal_parts(first) & again.equal_parts(other))
             has_other_values = again.equal_parts(first) - again.equal_parts(other)
             if is_named or has_other_values or other.conduct != again.conduct or transaction.name in picking_rows:
                 self._with_client.add(transaction.name)
@@ -135,58 +140,63 @@ class StartStateSearch:
             self._compare(walk, states, other, range(1, len(states)) if len(states) <= SHORT_WALK else stops)
 
     def _compare(self, walk: _Walk, states: Sequence[StartState], other: Transaction, stops: Iterable[int]) -> None:
-        """Run ``other`` at these stops of a walk. If it behaves otherwise than at the last stop, find the step."""
+        """Follow up the thresholds that ``other`` has along a walk."""
 
-        def at(index: int) -> Sample:
-            state = states[min(index, len(states) - 1)]
-            return (
-                self._step(walk._replace(start=state)) if other is walk.walker else self._sampler.sample(state, other)
-            )
-
-        def differs(index: int) -> bool:
-            return at(index).conduct != at(last).conduct or not constant <= at(index).equal_parts(at(last))
+        def sample(step: int) -> Sample:
+            if other is walk.walker:
+                return self._step(walk._replace(start=states[step]))
+            return self._sampler.sample(states[step], other)
 
         if len(states) == 1:
             return
-        last, constant = 0, at(0).equal_parts(at(1))
-        for stop in stops:
-            while differs(stop):
-                first = bisect_left(range(stop), True, lo=last + 1, key=differs)
-                before, after = at(last), at(first)
-                is_a_value = before.conduct == after.conduct
-                changed = frozenset(constant - before.equal_parts(after) if is_a_value else ())
-                is_writing = before.effect.changes or after.effect.changes
-                change = other.name, after.conduct, changed
-                if is_writing and self._is_new(walk.walker.name, walk.is_one_client, before.conduct, *change):
-                    self._lead(self._meetings, walk._replace(start=states[first - 1]), other)
-                    self._add_neighbours(_Walk(states[first - 1], other, walk.is_one_client))
-                if not is_writing and self._is_new(other.name, after.conduct):  # a reader must be tested once
-                    self._lead(self._meetings, walk._replace(start=states[first - 1]), other)
-                if is_writing and self._is_new(*change):
-                    self._found(_Walk(states[first], other, walk.is_one_client))
-                    self._add_rivals(walk._replace(start=states[first - 1]), other)
-                last, constant = first, constant - changed if is_a_value else after.equal_parts(at(first + 1))
-            last = stop
+        for step, before, after, changed in Series(sample, len(states) - 1, self._noise[other.name]).thresholds(stops):
+            just_before = walk._replace(start=states[step - 1])
+            change = other.name, after.conduct, changed
+            if not (before.effect.changes or after.effect.changes):
+                if self._is_new(other.name, after.conduct):  # a reader must be tested once
+                    self._lead(self._meetings, just_before, other)
+                continue
+            if self._is_new(walk.walker.name, walk.is_one_client, before.conduct, *change):
+                self._lead(self._meetings, just_before, other)
+                self._add_neighbours(just_before._replace(walker=other))
+            if self._is_new(*change):
+                self._found(_Walk(states[step], other, walk.is_one_client))
+                self._add_rivals(just_before, other)
 
-    def _take_turns(self) -> None:
-        """Run all transactions in the user's order, again and again. A step may need several others before it."""
-        state, steps = FIRST_ROWS, 0
-        previous: dict[str, StartState] = {}
-        while steps < self.reach.repeats:
+    def _mix(self) -> None:
+        """A step may need several others before it, and one more may block it. So each also sits out a few rounds."""
+        self._take_turns(self._transactions, ceil(self.reach.repeats / len(self._transactions)))
+        most_steps = self._sampler.steps + self.reach.repeats
+        for blocker in filter(self._sampler.is_read_by_others, self._transactions):
+            others = [other for other in self._transactions if other is not blocker]
+            if self._sampler.steps < most_steps and len(others) > 1:
+                self._take_turns(others, FEW_ROUNDS)
+
+    def _take_turns(self, transactions: Sequence[Transaction], rounds: int) -> None:
+        """Run these transactions in the user's order, again and again."""
+        state = FIRST_ROWS
+        turns = {transaction.name: [FIRST_ROWS] for transaction in transactions}
+        for _ in range(rounds):
             movers = []
-            for transaction in self._transactions:
-                walk = _Walk(state, transaction)
-                step = self._step(walk)
-                if self._is_new(transaction.name, step.conduct, frozenset()):
-                    self._add_neighbours(_Walk(previous.get(transaction.name, FIRST_ROWS), transaction))
-                    self._found(walk)
-                previous[transaction.name] = state
+            for transaction in transactions:
+                turns[transaction.name].append(state)
+                step = self._step(_Walk(state, transaction))
                 if step.can_go_on:
                     state = step.after
                     movers.append(transaction)
-            steps += len(self._transactions)
             if len(movers) < 2 or not any(map(self._sampler.is_read_by_others, movers)):
-                return  # the walks have covered the rest
+                break  # the walks have covered the rest
+        for transaction in transactions:
+            self._compare_turns([_Walk(start, transaction) for start in turns[transaction.name]])
+
+    def _compare_turns(self, turns: Sequence[_Walk]) -> None:
+        """The first is on the first rows. Less than a round lies between it and the next, so a counter may rest."""
+        name = turns[0].walker.name
+        series = Series(lambda turn: self._step(turns[turn]), len(turns) - 1, self._noise[name])
+        for turn, _, after, changed in series.thresholds(range(1, len(turns)), steady_from=1):
+            if (after.effect.changes or not changed) and self._is_new(name, after.conduct, changed):
+                self._add_neighbours(turns[turn - 1])
+                self._found(turns[turn])
 
     def _add_neighbours(self, walk: _Walk) -> None:
         """The pairs of the walker with all that can meet it at the walk's start."""
@@ -208,10 +218,15 @@ class StartStateSearch:
                 self._walks.append(walk._replace(walker=other))
 
     def _add_rivals(self, walk: _Walk, limited: Transaction) -> None:
-        """One step before a limit, let the others walk. They may reach a second limit, which the first has hidden."""
+        """One step before a limit, try the other ways to it.
+
+        Another transaction may reach a second limit, which the first has hidden. Client 1 may take smaller steps.
+        """
         for rival in self._sampler.writers_for(limited):
             if rival is not walk.walker:
                 self._rivals.append(walk._replace(walker=rival))
+            elif rival.name in self._with_client and not walk.is_one_client:
+                self._rivals.append(walk._replace(is_one_client=True))
 
     def _reorder(self, walk: _Walk) -> None:
         """If the walker has waited for several others, then let each of them be the last to run."""

@@ -142,6 +142,11 @@ def test_a_limit_is_reached_if_the_client_is_also_an_amount(explored):
     assert not explored({}, operations={"spend": spend}, repeats=6)
 
 
+def test_a_threshold_that_large_amounts_jump_over_is_reached_by_small_ones(explored):
+    give = sending("insert into seat (n) values ({}); insert into note select from seat having sum(n) > 16")
+    assert not explored({}, operations={"give": give}, repeats=6)
+
+
 def test_a_run_across_midnight_says_so_and_still_passes(explored):
     exploration = Exploration(sources.read([{"sit": SIT}]), began=datetime.now(UTC) - timedelta(days=1))
     result = exploration.run_on(explored.func.regions, print, lambda: None)

@@ -9,6 +9,7 @@ SCHEMA = "".join(
     for table in ("seat", "note", "guest")
 )
 SIT = "insert into seat default values"
+INVITE = "insert into guest default values"
 SEATS = "(select count(*) from seat)"
 
 
@@ -34,3 +35,31 @@ def test_a_limit_that_only_turns_reach_is_played_from_the_turn_before(explored):
     invite = f"insert into guest select from guest having least(count(*), {SEATS}, (select count(*) from note)) < 3"
     result = explored({"sit": SIT, "note": "insert into note default values", "invite": invite}, repeats=12)
     assert result["invite", "invite"].plain == "unserial"
+
+
+def noting(value):
+    return f"insert into note (body) select ({value})::text"
+
+
+@pytest.mark.parametrize("origin", ["now()", "timestamptz '2030-01-01 09:00Z'"])
+def test_a_time_that_moves_by_minutes_is_a_threshold(explored, origin):
+    due = noting(f"{origin} + case when (select count(*) from note) < 3 then interval '30 min' else '60 min' end")
+    assert not explored({"order": due}, repeats=4)
+
+
+@pytest.mark.parametrize(
+    ("condition", "others"),
+    [
+        (f"{SEATS} > 0", {}),
+        (f"{SEATS} > 1 and exists (table guest)", {"invite": INVITE}),
+        (
+            f"{SEATS} > 0 and (select bool_and(body is null) from guest)",
+            {"invite": INVITE, "veto": "insert into guest (body) values ('veto')"},
+        ),
+    ],
+    ids=["at the first step", "after two others", "unless a third has run"],
+)
+def test_a_prize_that_shows_only_in_a_value_is_won_twice(explored, condition, others):
+    claim = noting(f"({condition}) is true and 'true' not in (select body from note)")
+    result = explored({"sit": SIT, **others, "claim": claim}, repeats=20)
+    assert result["claim", "claim"].plain == "unserial"

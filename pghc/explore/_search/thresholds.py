@@ -1,0 +1,55 @@
+"""Finds the steps of a path at which a transaction begins to behave otherwise."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from pghc.explore._search.conduct import Part, Sample
+
+
+class Threshold(NamedTuple):
+    """``step``: the first with the new behaviour. ``changed``: the values that differ, if the conduct is the same."""
+
+    step: int
+    before: Sample
+    after: Sample
+    changed: frozenset[Part]
+
+
+@dataclass(frozen=True)
+class Series:
+    """One transaction on the states of a path. ``noise``: its values that differ even on the same state."""
+
+    sample: Callable[[int], Sample]
+    last_step: int
+    noise: set[Part]
+
+    def thresholds(self, stops: Iterable[int], steady_from: int = 0) -> Iterator[Threshold]:
+        """Run it at these stops. If it behaves otherwise than at the last stop, find the step by bisection."""
+
+        def differs(step: int) -> bool:
+            before, after = self._at(last), self._at(step)
+            return before.conduct != after.conduct or not steady <= before.equal_parts(after)
+
+        last, steady = 0, self._steady_parts(steady_from).intersection(self._at(0).values)
+        for stop in stops:
+            while differs(stop):
+                step = bisect_left(range(stop), True, lo=last + 1, key=differs)
+                before, after = self._at(last), self._at(step)
+                changed = frozenset(steady - before.equal_parts(after) if before.conduct == after.conduct else ())
+                yield Threshold(step, before, after, changed)
+                last, steady = step, steady - changed if changed else self._steady_parts(step)
+            last = stop
+
+    def _steady_parts(self, step: int) -> set[Part]:
+        """A value that changes in each of the next two steps is a counter. The others are steady."""
+        steady = self._at(step).equal_parts(self._at(step + 1))
+        if changed := self._at(step).values.keys() - steady - self.noise:
+            steady |= changed & self._at(step + 1).equal_parts(self._at(step + 2))
+        return steady if step < self.last_step else steady - self.noise
+
+    def _at(self, step: int) -> Sample:
+        return self.sample(min(step, self.last_step))

@@ -1,0 +1,31 @@
+"""The search does not take the present for a fixed time."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pghc.explore._model.history import Clock, Effect
+from pghc.explore._model.rows import Row
+from pghc.explore._model.schema import Schema, Table
+from pghc.explore._model.times_and_uuids import SECOND
+from pghc.explore._model.transaction import Transaction
+from pghc.explore._search.sampler import Sampler
+
+WHOLE_MINUTE = 1_800_000_000
+VISIT = Table("visit", ("at",), ("at",))
+
+
+@pytest.mark.parametrize("second", [-1, 0, 1])
+def test_a_clock_that_shows_whole_seconds_looks_the_same_at_any_second(monkeypatch, second):
+    def values_at(start):
+        elapsed = [start]
+        monkeypatch.setattr("pghc.explore._search.sampler.time", SimpleNamespace(sleep=elapsed.append))
+
+        def step(state, _):
+            now = WHOLE_MINUTE + sum(elapsed)
+            return Effect(((Row(VISIT, (str(now),)), 1),), clock=Clock(*[now * SECOND + 7] * 3)), state
+
+        regions = SimpleNamespace(step=step, catalog=SimpleNamespace(schema=Schema({"visit": VISIT})))
+        return Sampler(regions, [Transaction("visit")], ()).begin()[0].values
+
+    assert values_at(second) == values_at(30)
