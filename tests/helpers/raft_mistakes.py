@@ -56,6 +56,25 @@ CLASSIC = {
             self.saved = state
             self.disk.save({SAVED})""",
     ),
+    "keeps the entries after a conflict": (
+        "return log[:before] + entries",
+        "return log[:before] + entries + log[before + len(entries) :]",
+    ),
+    "remembers a request whose entry was replaced": (
+        'if all(entry["request"] != request for entry in self.log):',
+        """self.seen = getattr(self, "seen", set()) | {entry["request"] for entry in self.log}
+            if request not in self.seen:""",
+    ),
+    "updates its last term only when its log grows": (
+        "return rank(theirs) >= rank(mine)",
+        """return rank(theirs) >= (getattr(self, "last", rank(mine)[0]), len(mine))
+
+    def on_message(self, sender, **message):
+        length = len(self.log)
+        super().on_message(sender, **message)
+        if len(self.log) > length:
+            self.last = self.log[-1]["term"]""",
+    ),
     "sends before it saves": (
         f'self.disk.save({SAVED})\n        self.network(receiver, {{"kind": kind, "term": self.term, **content}})',
         f'self.network(receiver, {{"kind": kind, "term": self.term, **content}})\n        self.disk.save({SAVED})',
@@ -70,6 +89,18 @@ QUORUMS = {
     "half of the votes": (">= self.quorum()", "> len(self.others) // 2"),
     "two copies": ("[-self.quorum()]", "[-2]"),
     "all copies but one": ("[-self.quorum()]", "[1]"),
+    "keeps old copies, but never beyond its log": (
+        "def quorum(self):",
+        """def on_stored(self, sender, count):
+        if self.role == "leader":
+            self.known = getattr(self, "known", {})
+            self.known[sender] = max(self.known.get(sender, 0), count)
+            self.copies |= {other: min(known, len(self.log)) for other, known in self.known.items()}
+            self.before[sender] = count
+            self.answer()
+
+    def quorum(self):""",
+    ),
 }
 
 #: In the model solution for reads, and in `PINGS`.
@@ -105,6 +136,13 @@ PINGED_READS = {
     def on_ping(""",
     ),
 }
+#: In `ROUNDS`.
+COUNTED_READS = {
+    "keeps the rounds of its last term as leader": (
+        "self.rounds = dict.fromkeys(self.others, 0)",
+        'self.rounds = getattr(self, "rounds", dict.fromkeys(self.others, 0))',
+    ),
+}
 
 #: In the server with snapshots. It sends one entry at a time, so the run of the paper's Figure 8 can happen.
 SNAPSHOTS = {"commits an entry of an older term by counting": (" and self.term_at(shared) == self.term", "")}
@@ -132,4 +170,36 @@ class Pinging(AnySize):
             if len(heard) >= self.quorum():
                 del self.asked[request]
                 self.send(client, "number", request=request, number=len(self.numbered()))
+"""
+
+#: A right answer that numbers its rounds, and counts them like copies.
+ROUNDS = """
+class Rounds(AnySize):
+    def lead(self):
+        self.round, self.queue = 0, []
+        self.rounds = dict.fromkeys(self.others, 0)
+        super().lead()
+
+    def on_read(self, client, request):
+        if self.role == "leader":
+            self.round += 1
+            self.queue.append((self.round, client, request))
+            for other in self.others:
+                self.send(other, "round", count=self.round)
+            self.answer()
+
+    def on_round(self, sender, count):
+        self.send(sender, "following", count=count)
+
+    def on_following(self, sender, count):
+        if self.role == "leader":
+            self.rounds[sender] = max(self.rounds[sender], count)
+            self.answer()
+
+    def answer(self):
+        super().answer()
+        confirmed = self.on_a_quorum([self.round, *self.rounds.values()])
+        while self.commit and self.queue and self.queue[0][0] <= confirmed:
+            _, client, request = self.queue.pop(0)
+            self.send(client, "number", request=request, number=len(self.numbered()))
 """

@@ -4,6 +4,7 @@ Evenly random steps would rarely elect a leader. So a run has episodes, in which
 partners. Each run also has its own mix of faults, because frequent restarts would hide a mistake that needs none.
 
 An episode mostly finishes its work. So some runs are duels, in which two leaders interrupt each other's work.
+Others are rematches, in which no server restarts, so that what it remembers of an earlier term can do harm.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ from typing import NamedTuple
 _IDLE = 0.05
 #: The share of the runs that are duels.
 _DUELS = 0.2
+#: The share of the runs that are rematches.
+_REMATCHES = 0.1
 #: A run picks one weight for each kind of step.
 _WEIGHTS = {
     "alarm": (0, 1, 2),
@@ -40,8 +43,11 @@ class Step(NamedTuple):
 
 def random_steps(seed: int, names: str, *, reads: bool) -> list[Step]:
     chance = Random(f"duel {seed}")  # noqa: S311 (no secret)
-    if chance.random() < _DUELS:
+    share = chance.random()
+    if share < _DUELS:
         return _Duel(chance, names, reads=reads).run()
+    if share >= 1 - _REMATCHES:
+        return _Rematch(chance, names, reads=reads).run()
     return _Generator(seed, names, reads=reads).run()
 
 
@@ -103,6 +109,44 @@ class _Duel:
         for partner in partners:
             yield Step("deliver", main + partner, -1)
             yield Step("deliver", partner + main, -1)
+
+
+class _Rematch(_Duel):
+    """Two servers lead up to twice each, without restarts. Followers catch up one by one, between requests."""
+
+    def run(self) -> list[Step]:
+        chance = self._chance
+        main, rival, *others = chance.sample(self._names, len(self._names))
+        count = len(self._names) // 2
+        steps: list[Step] = []
+        turns = 4 if self._reads else chance.randint(2, 3)
+        for turn in range(1, turns + 1):
+            steps += self._elect(main, rival, others[:count], announce=turn < turns)
+            if turn == turns:  # a bare quorum, or one server less or more
+                chance.shuffle(others)
+                followers = [*others, rival][: count + chance.randint(-1, 1)]
+            elif self._reads:  # a read needs a quorum, and the rival needs all entries to win
+                followers = [*others, rival]
+            else:  # no quorum, so the logs diverge
+                followers = (others if turn == 1 else [rival, *others])[: count - 1]
+            steps += [Step("request", main)] * (4 if turn == 1 else chance.randint(0, 1))  # a long log can shrink
+            steps += self._catch_up(main, followers)
+            main, rival = rival, main
+            others.reverse()
+        if self._reads:  # a retry could put a lost request back in its place
+            steps += self._resume(main, others[:count])
+        others.sort(key=followers.__contains__)
+        return [*steps, Step("calm", "".join(sorted([main, *others[:count]])))]
+
+    def _catch_up(self, main: str, followers: list[str]) -> Iterator[Step]:
+        if self._reads and self._chance.random() < 0.5:
+            yield Step("read", main)
+        for follower in followers:
+            if follower != followers[0]:
+                yield Step("request", main)
+            yield from self._round_trips(main, [follower])
+            yield Step("alarm", main)  # after a refusal, the next heartbeat begins further back
+            yield Step("talk", main + follower)
 
 
 class _Generator:

@@ -8,6 +8,7 @@ import re
 import runpy
 import subprocess
 import sys
+from random import Random
 from textwrap import dedent, indent
 
 import pytest
@@ -17,7 +18,7 @@ from pghc.errors import BadInput
 from pghc.lab import _endless
 from pghc.lab._raft.judge import Broken, Judge
 from pghc.lab._raft.simulation import Simulation, take
-from pghc.lab._raft.steps import random_steps
+from pghc.lab._raft.steps import _Duel, random_steps
 from tests.helpers import ROOT
 from tests.helpers import raft_mistakes as mistakes
 from tests.helpers.raft_snapshots import Snapshotting
@@ -33,7 +34,8 @@ def cells(name="16-simulation") -> list[str]:
 def source() -> str:
     classes = [cell for cell in cells() if cell.startswith("class ") and "..." not in cell]
     solutions = [path.read_text() for path in sorted(NOTEBOOKS.glob("solutions/16-*.py"))]
-    return "\n".join([*classes, *solutions, mistakes.PINGS, inspect.getsource(inspect.getmodule(Snapshotting))])
+    snapshots = inspect.getsource(inspect.getmodule(Snapshotting))
+    return "\n".join([*classes, *solutions, mistakes.PINGS, mistakes.ROUNDS, snapshots])
 
 
 @pytest.fixture
@@ -75,6 +77,7 @@ def all_mistakes():
         (of_five | mistakes.QUORUMS, "AnySize", {"sizes": [3, 4, 5]}),
         (mistakes.READS, "Reading", {"sizes": [3, 5], "reads": True}),
         (mistakes.PINGED_READS, "Pinging", {"sizes": [3, 5], "reads": True}),
+        (mistakes.COUNTED_READS, "Rounds", {"sizes": [3, 5], "reads": True}),
         (mistakes.SNAPSHOTS, "Snapshotting", {"sizes": [3, 5]}),
     ]:
         for name, change in group.items():
@@ -91,10 +94,45 @@ def test_a_mistake_is_red_and_drawn(lesson, change, server, options):
 
 
 @pytest.mark.parametrize("runs", [100, pytest.param(3000, marks=exhaustive)])
-@pytest.mark.parametrize("server", ["Reading", "Pinging", "Snapshotting"])
+@pytest.mark.parametrize("server", ["Reading", "Pinging", "Rounds", "Snapshotting"])
 def test_a_right_server_is_green(lesson, server, runs):
     result = checks.raft_simulation(lesson()[server], sizes=[3, 4, 5], reads=server != "Snapshotting", runs=runs)
     assert result.text.startswith(f"No failure in {runs:,} runs with 3, 4 or 5 servers"), result
+
+
+@pytest.mark.parametrize(
+    ("name", "seed"),
+    [
+        ("saves its log only when the length changes", 211),
+        ("answers all reads after the round of one", 122),
+        ("updates its last term only when its log grows", 137),
+        ("keeps the rounds of its last term as leader", 55),
+    ],
+)
+def test_a_duel_or_a_rematch_finds_a_rare_mistake(lesson, name, seed):
+    """If the steps change on purpose, `test_a_mistake_is_red_and_drawn` prints the new seed."""
+    change, server, options = next(each.values for each in all_mistakes() if each.id == name)
+    sizes = options.get("sizes", [3])
+    names = "ABCDE"[: sizes[seed % len(sizes)]]
+    steps = random_steps(seed, names, reads="reads" in options)
+    assert Simulation(lesson(*change)[server], names, seed, None).play(steps)
+
+
+def test_a_duel_keeps_its_two_sides_apart():
+    for seed in range(30):
+        steps = _Duel(Random(seed), "ABCDE", reads=False).run()
+        leaders, voters, followers = [], [], []
+        for step in steps:
+            if step.kind == "campaign":
+                leaders.append(step.names)
+                voters.append(heard := set())
+            elif step.kind == "retry" and step.names == leaders[-1]:
+                followers.append(heard := set())
+            elif step.kind == "deliver" and step.names[1] == leaders[-1]:
+                heard.add(step.names[0])
+        assert len(voters[0] & voters[1]) == 1
+        assert not followers[0] & {leaders[1], *voters[1]}
+        assert set("ABCDE") - {leaders[-1], *followers[-1]} <= set(steps[-1].names)
 
 
 def test_two_leaders_of_a_term_are_named(lesson):
