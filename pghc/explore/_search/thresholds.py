@@ -45,10 +45,12 @@ class Series:
             last = stop
 
     def _steady_parts(self, step: int) -> set[Part]:
-        """A value that changes in each of the next two steps is a counter. The others are steady."""
-        steady = self._at(step).equal_parts(self._at(step + 1))
-        if changed := self._at(step).values.keys() - steady - self.noise:
-            steady |= changed & self._at(step + 1).equal_parts(self._at(step + 2))
+        """A part with three different values in a row is a counter. The others are steady."""
+        first, second = self._at(step), self._at(step + 1)
+        steady = first.equal_parts(second)
+        if changed := first.values.keys() - steady - self.noise:
+            third = self._at(step + 2)
+            steady |= changed & (third.equal_parts(first) | third.equal_parts(second))
         return steady if step < self.last_step else steady - self.noise
 
     def _at(self, step: int) -> Sample:
