@@ -54,7 +54,7 @@ def figure_of(example: Counterexample) -> str:
 def beginning(trial: Trial) -> Iterator[str]:
     """How the start state was reached."""
     repeated = []
-    for name, steps in groupby(trial.start.path, lambda transaction: transaction.name):
+    for (name, _), steps in groupby(trial.start.path, lambda step: (step.name, bool(step.client))):
         clients = [step.client for step in steps]
         numbers = f"{clients[0]} to {clients[-1]}" if len(clients) > 1 else clients[0]
         times = f" x {len(clients)}" if len(clients) > 1 else ""

@@ -139,7 +139,7 @@ def test_the_plan_names_the_first_client_that_the_seed_lacks(explored, limit, is
 
 def test_a_limit_is_reached_if_the_client_is_also_an_amount(explored):
     spend = sending("insert into seat (n) select {0} from seat having coalesce(sum(n), 0) + {0} <= 17")
-    assert not explored({}, operations={"spend": spend}, repeats=6)
+    assert "after spend x 3 (CLIENT 3 to 5), spend x 4." in str(explored({}, operations={"spend": spend}, repeats=6))
 
 
 def test_a_threshold_that_large_amounts_jump_over_is_reached_by_small_ones(explored):
