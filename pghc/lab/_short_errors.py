@@ -35,7 +35,7 @@ def _is_no_late_reply(record: logging.LogRecord) -> bool:
 
 def _show(shell: Any, kind: type[BaseException], error: BaseException, trace: TracebackType, **options: Any) -> None:
     if line := _line_for(error):
-        shell._showtraceback(kind, error, [f"{kind.__name__}: {line}"])
+        shell._showtraceback(kind, error, [f"{kind.__name__}: {line}", *getattr(error, "__notes__", ())])
     else:
         shell.showtraceback((kind, error, trace), **options)
 
