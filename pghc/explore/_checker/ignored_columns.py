@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
+from typing import TypeGuard
 
+from pghc.explore._checker.new_times import is_during
 from pghc.explore._checker.normalization import SHORTEST_RANDOM
 from pghc.explore._model.history import Answer, AnswerForm, AnswerPart, Effect, Run
 from pghc.explore._model.rows import Change, Row, State, net
-from pghc.explore._model.times_and_uuids import MILLISECOND, Stamp, Uuid, stamps_in, with_symbols
+from pghc.explore._model.times_and_uuids import MILLISECOND, SECOND, Moment, Stamp, Uuid, stamps_in, with_symbols
 from pghc.explore._model.values import IGNORED, AnswerField, Column, Field, Ignored, Value, text_in
 
 
@@ -37,9 +39,10 @@ class Mask:
 
     def __init__(self, ignored: Collection[Column], effects: Iterable[Effect]) -> None:
         self._ignored = ignored
+        effects = list(effects) if ignored else []
         writes: Counter[Row] = Counter()
         consulted: set[str] = set()
-        for effect in effects if ignored else ():
+        for effect in effects:
             writes.update({row for row, _ in effect.changes})
             consulted |= effect.reads.tables | {row.table.name for row in effect.removed}
         names: dict[bool, set[str]] = {True: set(), False: set()}  # by whether the column is ignored
@@ -56,6 +59,7 @@ class Mask:
             values[True].update(_telling_parts(value) if count == 1 else map(_meaning, stamps_in(value)))
         self._names = names[True] - names[False]
         self._values = values[True] - values[False]
+        self._own_clocks = set(self._fields_with_own_clock(effects))
 
     def over(self, run: Run) -> Run:
         if not self._ignored:
@@ -71,7 +75,19 @@ class Mask:
             return value
         if value in self._values and not stamps_in(value):
             return IGNORED
-        return with_symbols(value, lambda stamp: Ignored() if _meaning(stamp) in self._values else None)
+        return with_symbols(value, lambda stamp: Ignored() if self._is_copy(where, stamp) else None)
+
+    def _is_copy(self, where: AnswerField, stamp: Stamp) -> bool:
+        is_coincidence = _is_whole_second(stamp) and where in self._own_clocks
+        return _meaning(stamp) in self._values and not is_coincidence
+
+    def _fields_with_own_clock(self, effects: Iterable[Effect]) -> Iterator[AnswerField]:
+        """In some run, these show the present second although no ignored column holds it. So they do not copy it."""
+        for effect in effects:
+            for where, value in effect.answer.fields():
+                for moment in filter(_is_whole_second, stamps_in(value)):
+                    if is_during(effect.clock, moment, moment.tick) and _meaning(moment) not in self._values:
+                        yield where
 
     def _merged(self, answer: Answer) -> Answer:
         """One piece in place of all pieces of an ignored field, so that null is like any text."""
@@ -102,3 +118,7 @@ def _telling_parts(value: Value) -> list[str | int]:
 def _meaning(stamp: Stamp) -> str | int:
     """A UUID, or a time in milliseconds. JSON writes a time in other ways than Postgres does."""
     return stamp.text.lower() if isinstance(stamp, Uuid) else stamp.at // MILLISECOND
+
+
+def _is_whole_second(stamp: Stamp) -> TypeGuard[Moment]:
+    return isinstance(stamp, Moment) and stamp.tick >= SECOND

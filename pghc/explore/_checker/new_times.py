@@ -88,7 +88,7 @@ class NewTimes:
             tick = self._ticks[where]
             if moment not in firsts:
                 candidates = (transaction, *run.schedule.seen_by(transaction))
-                running = [other for other in candidates if _is_during(run.effects[other].clock, moment, tick)]
+                running = [other for other in candidates if is_during(run.effects[other].clock, moment, tick)]
                 firsts[moment] = _Reading(transaction, where, moment, running[0] if running else transaction)
             if firsts[moment].transaction == transaction or tick > MILLISECOND:
                 yield _Reading(transaction, where, moment, firsts[moment].source)
@@ -111,7 +111,8 @@ def _exact_source(run: Run, moment: Moment) -> int | None:
     return None
 
 
-def _is_during(clock: Clock, moment: Moment, tick: int) -> bool:
+def is_during(clock: Clock, moment: Moment, tick: int) -> bool:
+    """Whether a clock with this tick can have shown the moment while the transaction ran."""
     return min(clock.now, clock.began) - tick < moment.at <= clock.ended + tick // 2
 
 

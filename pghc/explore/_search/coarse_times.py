@@ -1,4 +1,7 @@
-"""How the search sees a time, so that it takes the same steps whenever and however fast it runs."""
+"""How the search sees a time, so that its steps do not depend on the speed of the machine.
+
+A time that the application itself cuts to a whole minute looks fixed. If that minute passes, the steps may differ.
+"""
 
 from __future__ import annotations
 

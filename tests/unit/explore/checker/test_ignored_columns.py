@@ -4,10 +4,11 @@ import pytest
 
 from pghc.explore._checker.ignored_columns import Mask
 from pghc.explore._executors import answers
-from pghc.explore._model.history import Effect, ReadSet, Run
+from pghc.explore._model.history import Clock, Effect, ReadSet, Run
 from pghc.explore._model.rows import Row
 from pghc.explore._model.schedule import serial
 from pghc.explore._model.schema import Table
+from pghc.explore._model.times_and_uuids import SECOND
 from pghc.explore._report.values import answer
 
 
@@ -39,3 +40,24 @@ def test_an_answer_keeps_an_ignored_time_that_another_column_has_too():
     row = Row(Table("account", ("seen", "paid")), (now, now))
     run = Run(serial((0,)), {0: Effect(((row, 1),), answers.of_command(0, f"at {now}"))}, {})
     assert Mask({("account", "seen")}, run.effects.values()).over(run).answers == run.answers
+
+
+@pytest.mark.parametrize(
+    ("stored", "shown", "is_hidden"),
+    [
+        (("01.000388", "02.49"), ("01", "02"), [False, False]),  # the first is equal to the millisecond
+        (("01", "01"), ("01", "02"), [False, False]),  # the second has changed before the answer
+        (("01", "02"), ("01", "02"), [True, True]),
+        (("01", "02"), ("01", "59"), [True, False]),  # an old time of another row
+        (("01.25", "02.49"), ("01.25", "02"), [True, False]),
+    ],
+)
+def test_a_second_that_equals_an_ignored_time_by_coincidence_is_not_hidden(stored, shown, is_hidden):
+    effects = []
+    for second, in_row, in_answer in zip((1, 2), stored, shown, strict=True):
+        row = Row(Table("visit", ("at",)), (f"1970-01-01 00:00:{in_row}",))
+        clock = Clock(second * SECOND, second * SECOND, second * SECOND + SECOND // 2)
+        effects.append(Effect(((row, 1),), answers.of_value(f"1970-01-01T00:00:{in_answer}Z"), clock=clock))
+    mask = Mask({("visit", "at")}, iter(effects))
+    masked = [mask.over(Run(serial((0,)), {0: effect}, {})).answers[0] for effect in effects]
+    assert ["<ignored>" in answer(one) for one in masked] == is_hidden
