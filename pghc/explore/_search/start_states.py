@@ -25,9 +25,9 @@ from pghc.explore._search.sampler import Sampler, key_of
 from pghc.explore._search.thresholds import Series
 from pghc.explore._wording import printable
 
-#: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps.
-SHORT_WALK = 12
-#: The walks that begin at later states may together take so many times `repeats` steps.
+#: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps, unless they are so few.
+SHORT_WALK, FEW_WATCHERS = 12, 2
+#: The walks that begin at later states may together take so many times `repeats` steps. So may the mixes.
 DEEPER_WALKS = 4
 #: Enough turns to tell a counter from a value that changes once.
 FEW_ROUNDS = 3
@@ -136,8 +136,9 @@ class StartStateSearch:
         doubling = [2**power for power in range(len(states).bit_length()) if 2**power < len(states) - 1]
         is_again = walk.is_one_client or bool(walk.start.path)  # then its ends must do
         stops = [*(doubling[:1] if is_again else doubling), len(states) - 1]
+        is_cheap = len(states) <= SHORT_WALK or (len(watchers) <= FEW_WATCHERS and not is_again)
         for other in watchers:
-            self._compare(walk, states, other, range(1, len(states)) if len(states) <= SHORT_WALK else stops)
+            self._compare(walk, states, other, range(1, len(states)) if is_cheap else stops)
 
     def _compare(self, walk: _Walk, states: Sequence[StartState], other: Transaction, stops: Iterable[int]) -> None:
         """Follow up the thresholds that ``other`` has along a walk."""
@@ -164,13 +165,16 @@ class StartStateSearch:
                 self._add_rivals(just_before, other)
 
     def _mix(self) -> None:
-        """A step may need several others before it, and one more may block it. So each also sits out a few rounds."""
-        self._take_turns(self._transactions, ceil(self.reach.repeats / len(self._transactions)))
-        most_steps = self._sampler.steps + self.reach.repeats
+        """A step may need several others before it, and one more may block or undo them. So each also sits out."""
+        count, budget = len(self._transactions), DEEPER_WALKS * self.reach.repeats
+        rounds = ceil(self.reach.repeats / count)
+        most_steps = self._sampler.steps + budget
+        self._take_turns(self._transactions, rounds)
+        fair_share = max(FEW_ROUNDS, min(rounds, budget // count**2))
         for blocker in filter(self._sampler.is_read_by_others, self._transactions):
             others = [other for other in self._transactions if other is not blocker]
             if self._sampler.steps < most_steps and len(others) > 1:
-                self._take_turns(others, FEW_ROUNDS)
+                self._take_turns(others, fair_share)
 
     def _take_turns(self, transactions: Sequence[Transaction], rounds: int) -> None:
         """Run these transactions in the user's order, again and again."""
