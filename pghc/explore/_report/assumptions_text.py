@@ -15,6 +15,7 @@ MOST_NAMED = 5
 
 _TEXTS = {
     Assumed.OTHER_ROWS: "Other ids or values give no new conflict in {subjects}: {pairs}.",
+    Assumed.TIME: "Passing time gives no new conflict. If a row of {subjects} can expire, seed one that has.",
     Assumed.IDLE: "Nothing ever happened in {pairs}.",
     Assumed.UNTRIED: "The remaining start states would show nothing new for {pairs}.",
     Assumed.LATER_WARNINGS: "The warnings of later states hide nothing: {subjects}.",

@@ -63,3 +63,24 @@ def test_a_prize_that_shows_only_in_a_value_is_won_twice(explored, condition, ot
     claim = noting(f"({condition}) is true and 'true' not in (select body from note)")
     result = explored({"sit": SIT, **others, "claim": claim}, repeats=20)
     assert result["claim", "claim"].plain == "unserial"
+
+
+def test_a_threshold_is_reached_although_another_transaction_undoes_each_step(explored):
+    guests = "(select count(*) - 2 * count(body) from guest)"
+    claim = noting(f"{SEATS} > 0 and {guests} >= 5 and 'true' not in (select body from note)")
+    work = {"sit": SIT, "invite": INVITE, "decline": "insert into guest (body) values ('no')", "claim": claim}
+    assert explored(work, repeats=24)["claim", "claim"].plain == "unserial"
+
+
+def test_a_single_count_in_a_long_walk_is_found(explored):
+    claim = noting(f"{SEATS} = 11 and 'true' not in (select body from note)")
+    assert explored({"sit": SIT, "claim": claim}, repeats=14)["claim", "claim"].plain == "unserial"
+
+
+def test_the_plan_names_the_tables_that_are_read_and_whose_rows_could_age():
+    types = {"trial": "timestamptz", "stay": "daterange", "price": "int", "unread": "date"}
+    schema = "".join(f"create table {table} (value {kind} primary key);" for table, kind in types.items())
+    with exploring(SCHEMA + schema) as explored:
+        result = explored({"log in": f"{SIT}; table trial; table stay; table price"}, repeats=2)
+    assert [each.subjects for each in result.plan.assumptions if each.kind == "passing time"] == [("stay", "trial")]
+    assert "If a row of stay and trial can expire" in str(result)
