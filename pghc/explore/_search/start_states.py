@@ -28,7 +28,7 @@ from pghc.explore._wording import printable
 #: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps, unless they are so few.
 SHORT_WALK, FEW_WATCHERS = 12, 2
 #: The walks that begin at later states may together take so many times `repeats` steps. So may the mixes.
-DEEPER_WALKS = 4
+BUDGET_PER_REPEAT = 4
 #: Enough turns to tell a counter from a value that changes once.
 FEW_ROUNDS = 3
 
@@ -81,7 +81,7 @@ class StartStateSearch:
                 self._walk(_Walk(FIRST_ROWS, transaction, is_one_client=True))
         progress("searching on from the states that were found")
         self._mix()
-        most_steps = self._sampler.steps + DEEPER_WALKS * self.reach.repeats
+        most_steps = self._sampler.steps + BUDGET_PER_REPEAT * self.reach.repeats
         while (waiting := self._walks or self._rivals) and self._sampler.steps < most_steps:
             self._walk(waiting.popleft())
         self.reach.error = next(iter(self._sampler.refusals.values()), "")
@@ -166,7 +166,7 @@ class StartStateSearch:
 
     def _mix(self) -> None:
         """A step may need several others before it, and one more may block or undo them. So each also sits out."""
-        count, budget = len(self._transactions), DEEPER_WALKS * self.reach.repeats
+        count, budget = len(self._transactions), BUDGET_PER_REPEAT * self.reach.repeats
         rounds = ceil(self.reach.repeats / count)
         most_steps = self._sampler.steps + budget
         self._take_turns(self._transactions, rounds)
