@@ -101,6 +101,15 @@ QUORUMS = {
 
     def quorum(self):""",
     ),
+    "counts an old reply, but never beyond its log": (
+        "def quorum(self):",
+        """def on_message(self, sender, kind, term, **content):
+        if kind == "stored":
+            term, content = max(term, self.term), {"count": min(content["count"], len(self.log))}
+        super().on_message(sender, kind, term, **content)
+
+    def quorum(self):""",
+    ),
 }
 
 #: In the model solution for reads, and in `PINGS`.

@@ -131,6 +131,8 @@ class _Rematch(_Duel):
                 followers = (others if turn == 1 else [rival, *others])[: count - 1]
             steps += [Step("request", main)] * (4 if turn == 1 else chance.randint(0, 1))  # a long log can shrink
             steps += self._catch_up(main, followers)
+            if turn > 2:
+                steps += self._old_replies(main, others)
             main, rival = rival, main
             others.reverse()
         if self._reads:  # a retry could put a lost request back in its place
@@ -147,6 +149,12 @@ class _Rematch(_Duel):
             yield from self._round_trips(main, [follower])
             yield Step("alarm", main)  # after a refusal, the next heartbeat begins further back
             yield Step("talk", main + follower)
+
+    def _old_replies(self, main: str, others: list[str]) -> Iterator[Step]:
+        """The last two replies of each server come again. Some are from this leader's earlier term."""
+        for other in others:
+            yield Step("repeat", other + main, -1)
+            yield Step("repeat", other + main, -2)
 
 
 class _Generator:

@@ -18,7 +18,7 @@ from pghc.errors import BadInput
 from pghc.lab import _endless
 from pghc.lab._raft.judge import Broken, Judge
 from pghc.lab._raft.simulation import Simulation, take
-from pghc.lab._raft.steps import _Duel, random_steps
+from pghc.lab._raft.steps import _Duel, _Rematch, random_steps
 from tests.helpers import ROOT
 from tests.helpers import raft_mistakes as mistakes
 from tests.helpers.raft_snapshots import Snapshotting
@@ -107,6 +107,7 @@ def test_a_right_server_is_green(lesson, server, runs):
         ("answers all reads after the round of one", 122),
         ("updates its last term only when its log grows", 137),
         ("keeps the rounds of its last term as leader", 55),
+        ("counts an old reply, but never beyond its log", 1949),
     ],
 )
 def test_a_duel_or_a_rematch_finds_a_rare_mistake(lesson, name, seed):
@@ -133,6 +134,17 @@ def test_a_duel_keeps_its_two_sides_apart():
         assert len(voters[0] & voters[1]) == 1
         assert not followers[0] & {leaders[1], *voters[1]}
         assert set("ABCDE") - {leaders[-1], *followers[-1]} <= set(steps[-1].names)
+
+
+def test_a_rematch_ends_with_the_servers_that_missed_its_last_turn():
+    for seed in range(30):
+        *steps, calm = _Rematch(Random(seed), "ABCDE", reads=False).run()
+        for step in steps:
+            if step.kind == "campaign":
+                missed = set("ABCDE") - {step.names}
+            elif step.kind == "talk":
+                missed -= set(step.names)
+        assert missed <= set(calm.names)
 
 
 def test_two_leaders_of_a_term_are_named(lesson):
