@@ -21,7 +21,6 @@ class Assumed(StrEnum):
     IDLE = "idle"
     UNTRIED = "untried"
     SEARCH = "search"
-    TIME = "passing time"
     LATER_WARNINGS = "later warnings"
     KEYS = "uncontested keys"
     TABLES = "unwritten tables"
@@ -56,9 +55,7 @@ def premises_of(surveys: Sequence[Survey], groups: Sequence[Collection[str]]) ->
     yield Premise(Assumed.SEARCH, tuple(evidence.reach.endless))
 
     written = set[str]().union(*(behaviour.writes for behaviour in survey.behaviours))
-    consulted = set[str]().union(*(used.reads for used in usage.values()))
     others = [
-        Premise(Assumed.TIME, tuple(sorted(consulted & evidence.schema.dated))),
         Premise(Assumed.IDLE, pairs=tuple(survey.idle)),
         Premise(Assumed.UNTRIED, pairs=tuple(dict.fromkeys(evidence.reach.untried))),
         Premise(Assumed.LATER_WARNINGS, tuple(warning.name for warning in survey.suspicions)),

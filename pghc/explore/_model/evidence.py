@@ -144,6 +144,8 @@ class Reach:
     """How far the search for start states has gone."""
 
     repeats: int = 0
+    #: How often each transaction may run in the longest mix.
+    rounds: int = 0
     #: The transactions that could have been repeated further, each with how often it was.
     endless: dict[str, int] = field(default_factory=dict)
     #: The operations whose repeats ended only because a client could do nothing, each with that client's number.

@@ -51,7 +51,6 @@ class Schema:
     """``aliases``: for each table, its schema and name without quotes, and those of which it is a partition.
 
     ``unforced_policies``: for each table or partition whose policies the owner skips, the table that has them.
-    ``dated``: the tables that have a column for a date or a time.
     """
 
     tables: Mapping[str, Table] = field(default_factory=dict)
@@ -59,7 +58,6 @@ class Schema:
     sequences: Mapping[str, Position] = field(default_factory=dict)
     definitions: sql_text.Definitions = field(default_factory=dict)
     unforced_policies: Mapping[str, str] = field(default_factory=dict)
-    dated: frozenset[str] = frozenset()
 
     def sequences_among(self, words: Iterable[str]) -> set[str]:
         return {name for name in self._named_by(words) if name in self.sequences}

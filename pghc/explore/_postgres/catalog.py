@@ -42,9 +42,6 @@ _TABLES = """
             and pg_get_replica_identity_index(id) is null as lacks_identity,
         id in (select indrelid from pg_index where indisexclusion and not indimmediate) as has_deferrable_exclusion,
         id in (select indrelid from pg_index where indisexclusion and indisunique) as has_temporal_key,
-        exists (select from pg_attribute left join pg_range on rngtypid = atttypid
-                join pg_type t on t.oid = coalesce(rngsubtype, atttypid)
-                where attrelid = id and typcategory = 'D') as is_dated,
         id in (select confrelid from pg_constraint where conrelid <> confrelid) as is_referenced
     from _explore.tables where columns is not null"""
 _ATTRIBUTES = """
@@ -184,7 +181,6 @@ class Catalog:
             sequences=sequences,
             definitions=_definitions(admin),
             unforced_policies=dict(admin.execute(_UNFORCED_POLICIES).fetchall()),
-            dated=frozenset(table.name for table in facts if table.is_dated),
         )
 
     @property

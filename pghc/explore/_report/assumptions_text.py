@@ -15,16 +15,16 @@ MOST_NAMED = 5
 
 _TEXTS = {
     Assumed.OTHER_ROWS: "Other ids or values give no new conflict in {subjects}: {pairs}.",
-    Assumed.TIME: "Passing time gives no new conflict. If a row of {subjects} can expire, seed one that has.",
     Assumed.IDLE: "Nothing ever happened in {pairs}.",
     Assumed.UNTRIED: "The remaining start states would show nothing new for {pairs}.",
     Assumed.LATER_WARNINGS: "The warnings of later states hide nothing: {subjects}.",
     Assumed.KEYS: "No two clients want the same value of {subjects}.",
     Assumed.TABLES: "No conflict involves {subjects}, which no run wrote.",
-    Assumed.IGNORED: "The values of {subjects} do not matter.",
+    Assumed.IGNORED: "The values of {subjects} do not matter, nor do the parts of an answer that look like them.",
     Assumed.LEFT_OUT: "No conflict involves {subjects}, which `only` has left unexplored.",
     Assumed.OTHER_DATABASE: "The application does not use the database in {subjects}.",
 }
+_NO_TIME = "No time passed: if rows can expire, seed one that has."
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ def sentences(summary: Summary, *, everything: bool) -> list[str]:
 
 def _text(premise: Premise, summary: Summary, most: int | None) -> str:
     if premise.kind is Assumed.SEARCH:
-        return printable(_search(summary, most))
+        return printable(f"{_search(summary, most)} {_NO_TIME}")
     subjects, pairs = some(premise.subjects, most), some(map(title, premise.pairs), most)
     return printable(_TEXTS[premise.kind].format(subjects=subjects, pairs=pairs))
 
@@ -85,7 +85,7 @@ def _search(summary: Summary, most: int | None) -> str:
         return "No conflict needs other rows than the first. Nothing was repeated."
     text = f"No conflict needs a state that the search missed. It sampled up to {counted(reach.repeats, 'repeat')}."
     if len(summary.operations) > 1:
-        text += " Only some mixes of operations were tried."
+        text += f" Only some mixes of operations were tried, for up to {counted(reach.rounds, 'round')}."
     for times in sorted(set(reach.endless.values())):
         names = [name for name, count in reach.endless.items() if count == times]
         text += f" After {times}, no limit had stopped {some(names, most)}."

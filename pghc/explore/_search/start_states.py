@@ -7,6 +7,7 @@ walks then begin at both states. All bounds are in steps, so the result is the s
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import replace
@@ -22,7 +23,7 @@ from pghc.explore._model.values import Column
 from pghc.explore._replication.regions import Regions
 from pghc.explore._search.conduct import Part, Sample
 from pghc.explore._search.sampler import Sampler, key_of
-from pghc.explore._search.thresholds import Series
+from pghc.explore._search.thresholds import Series, Threshold
 from pghc.explore._wording import printable
 
 #: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps, unless they are so few.
@@ -178,6 +179,7 @@ class StartStateSearch:
 
     def _take_turns(self, transactions: Sequence[Transaction], rounds: int) -> None:
         """Run these transactions in the user's order, again and again."""
+        self.reach.rounds = max(self.reach.rounds, rounds)
         state = FIRST_ROWS
         turns = {transaction.name: [FIRST_ROWS] for transaction in transactions}
         for _ in range(rounds):
@@ -197,10 +199,23 @@ class StartStateSearch:
         """The first is on the first rows. Less than a round lies between it and the next, so a counter may rest."""
         name = turns[0].walker.name
         series = Series(lambda turn: self._step(turns[turn]), len(turns) - 1, self._noise[name])
-        for turn, _, after, changed in series.thresholds(range(1, len(turns)), steady_from=1):
+        for threshold in series.thresholds(range(1, len(turns)), steady_from=1):
+            turn, _, after, changed = threshold
             if (after.effect.changes or not changed) and self._is_new(name, after.conduct, changed):
+                self._add_crossing(turns[turn - 1], turns[turn].start, threshold)
                 self._add_neighbours(turns[turn - 1])
                 self._found(turns[turn])
+
+    def _add_crossing(self, walk: _Walk, end: StartState, threshold: Threshold) -> None:
+        """One step between the walk's start and ``end`` crosses the walker's threshold. Let it meet the walker."""
+
+        def is_beyond(state: StartState) -> bool:
+            return threshold.is_crossed_in(self._step(walk._replace(start=state)))
+
+        states = self._sampler.states_along(walk.start, end.path[len(walk.start.path) :])
+        step = bisect_left(states, True, lo=1, key=is_beyond)
+        crosser = next(other for other in self._transactions if other.name == states[step].path[-1].name)
+        self._lead(self._meetings, _Walk(states[step - 1], crosser), walk.walker)
 
     def _add_neighbours(self, walk: _Walk) -> None:
         """The pairs of the walker with all that can meet it at the walk's start."""

@@ -18,6 +18,9 @@ class Threshold(NamedTuple):
     after: Sample
     changed: frozenset[Part]
 
+    def is_crossed_in(self, sample: Sample) -> bool:
+        return sample.conduct != self.before.conduct or not self.changed <= self.before.equal_parts(sample)
+
 
 @dataclass(frozen=True)
 class Series:

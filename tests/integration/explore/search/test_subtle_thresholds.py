@@ -77,10 +77,20 @@ def test_a_single_count_in_a_long_walk_is_found(explored):
     assert explored({"sit": SIT, "claim": claim}, repeats=14)["claim", "claim"].plain == "unserial"
 
 
-def test_the_plan_names_the_tables_that_are_read_and_whose_rows_could_age():
-    types = {"trial": "timestamptz", "stay": "daterange", "price": "int", "unread": "date"}
-    schema = "".join(f"create table {table} (value {kind} primary key);" for table, kind in types.items())
-    with exploring(SCHEMA + schema) as explored:
-        result = explored({"log in": f"{SIT}; table trial; table stay; table price"}, repeats=2)
-    assert [each.subjects for each in result.plan.assumptions if each.kind == "passing time"] == [("stay", "trial")]
-    assert "If a row of stay and trial can expire" in str(result)
+def test_the_step_of_a_mix_that_crosses_a_threshold_meets_the_transaction_that_has_it(explored):
+    work = {
+        "invite": "insert into guest select where not exists (table guest)",
+        "sit": "with gone as (delete from guest returning 1) insert into seat select from gone",
+        "claim": noting(f"{SEATS} >= 6"),
+    }
+    assert explored(work, repeats=21)["sit", "claim"].plain == "reader"
+
+
+@pytest.mark.parametrize("repeats", [0, 2])
+def test_every_plan_says_that_no_time_passed(explored, repeats):
+    """Any column can hold a time, and an application has its own clock."""
+    assert "No time passed" in str(explored({"sit": SIT}, repeats=repeats))
+
+
+def test_the_plan_says_how_long_the_mixes_could_be(explored):
+    assert "for up to 4 rounds" in str(explored({"sit": SIT, "invite": INVITE}, repeats=8))
