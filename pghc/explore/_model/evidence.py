@@ -144,7 +144,7 @@ class Reach:
     """How far the search for start states has gone."""
 
     repeats: int = 0
-    #: How often each transaction may run in the longest mix.
+    #: How often each transaction may run in the mix of all. 0 if the search has ended before that.
     rounds: int = 0
     #: The transactions that could have been repeated further, each with how often it was.
     endless: dict[str, int] = field(default_factory=dict)

@@ -20,7 +20,7 @@ _TEXTS = {
     Assumed.LATER_WARNINGS: "The warnings of later states hide nothing: {subjects}.",
     Assumed.KEYS: "No two clients want the same value of {subjects}.",
     Assumed.TABLES: "No conflict involves {subjects}, which no run wrote.",
-    Assumed.IGNORED: "The values of {subjects} do not matter, nor do the parts of an answer that look like them.",
+    Assumed.IGNORED: "The values of {subjects} do not matter, nor do answer fields with their names or values.",
     Assumed.LEFT_OUT: "No conflict involves {subjects}, which `only` has left unexplored.",
     Assumed.OTHER_DATABASE: "The application does not use the database in {subjects}.",
 }
@@ -84,8 +84,8 @@ def _search(summary: Summary, most: int | None) -> str:
     if not reach.repeats:
         return "No conflict needs other rows than the first. Nothing was repeated."
     text = f"No conflict needs a state that the search missed. It sampled up to {counted(reach.repeats, 'repeat')}."
-    if len(summary.operations) > 1:
-        text += f" Only some mixes of operations were tried, for up to {counted(reach.rounds, 'round')}."
+    if len(summary.operations) > 1 and reach.rounds:
+        text += f" Only some mixes were tried. In the mix of all, each had up to {counted(reach.rounds, 'turn')}."
     for times in sorted(set(reach.endless.values())):
         names = [name for name, count in reach.endless.items() if count == times]
         text += f" After {times}, no limit had stopped {some(names, most)}."

@@ -28,7 +28,7 @@ from pghc.explore._wording import printable
 
 #: Along a longer walk, the other transactions run only after 1, 2, 4, ... steps, unless they are so few.
 SHORT_WALK, FEW_WATCHERS = 12, 2
-#: The walks that begin at later states may together take so many times `repeats` steps. So may the mixes.
+#: The mixes, the walks from later states, and the search for crossings may each take so many times `repeats` steps.
 BUDGET_PER_REPEAT = 4
 #: Enough turns to tell a counter from a value that changes once.
 FEW_ROUNDS = 3
@@ -62,6 +62,7 @@ class StartStateSearch:
         self._known: set[Hashable] = set()
         self._walks: deque[_Walk] = deque()
         self._rivals: deque[_Walk] = deque()  # they wait until no other walk is left
+        self._crossings: deque[tuple[_Walk, StartState, Threshold]] = deque()  # from the mixes, for `_add_crossing`
         self._steps_to_reorder = repeats
         self._meetings: dict[Hashable, Lead] = {}  # one transaction has changed how the other behaves
         self._neighbours: dict[Hashable, Lead] = {}
@@ -85,6 +86,9 @@ class StartStateSearch:
         most_steps = self._sampler.steps + BUDGET_PER_REPEAT * self.reach.repeats
         while (waiting := self._walks or self._rivals) and self._sampler.steps < most_steps:
             self._walk(waiting.popleft())
+        most_steps = self._sampler.steps + BUDGET_PER_REPEAT * self.reach.repeats
+        while self._crossings and self._sampler.steps < most_steps:
+            self._add_crossing(*self._crossings.popleft())
         self.reach.error = next(iter(self._sampler.refusals.values()), "")
 
     def _survey_first_rows(self) -> None:
@@ -171,6 +175,7 @@ class StartStateSearch:
         rounds = ceil(self.reach.repeats / count)
         most_steps = self._sampler.steps + budget
         self._take_turns(self._transactions, rounds)
+        self.reach.rounds = rounds
         fair_share = max(FEW_ROUNDS, min(rounds, budget // count**2))
         for blocker in filter(self._sampler.is_read_by_others, self._transactions):
             others = [other for other in self._transactions if other is not blocker]
@@ -179,7 +184,6 @@ class StartStateSearch:
 
     def _take_turns(self, transactions: Sequence[Transaction], rounds: int) -> None:
         """Run these transactions in the user's order, again and again."""
-        self.reach.rounds = max(self.reach.rounds, rounds)
         state = FIRST_ROWS
         turns = {transaction.name: [FIRST_ROWS] for transaction in transactions}
         for _ in range(rounds):
@@ -201,8 +205,10 @@ class StartStateSearch:
         series = Series(lambda turn: self._step(turns[turn]), len(turns) - 1, self._noise[name])
         for threshold in series.thresholds(range(1, len(turns)), steady_from=1):
             turn, _, after, changed = threshold
-            if (after.effect.changes or not changed) and self._is_new(name, after.conduct, changed):
-                self._add_crossing(turns[turn - 1], turns[turn].start, threshold)
+            if changed and not after.effect.changes:
+                continue
+            self._crossings.append((turns[turn - 1], turns[turn].start, threshold))
+            if self._is_new(name, after.conduct, changed):
                 self._add_neighbours(turns[turn - 1])
                 self._found(turns[turn])
 
@@ -215,7 +221,9 @@ class StartStateSearch:
         states = self._sampler.states_along(walk.start, end.path[len(walk.start.path) :])
         step = bisect_left(states, True, lo=1, key=is_beyond)
         crosser = next(other for other in self._transactions if other.name == states[step].path[-1].name)
-        self._lead(self._meetings, _Walk(states[step - 1], crosser), walk.walker)
+        change = threshold.before.conduct, threshold.after.conduct, threshold.changed
+        if self._is_new(crosser.name, walk.walker.name, change):
+            self._lead(self._meetings, _Walk(states[step - 1], crosser), walk.walker)
 
     def _add_neighbours(self, walk: _Walk) -> None:
         """The pairs of the walker with all that can meet it at the walk's start."""

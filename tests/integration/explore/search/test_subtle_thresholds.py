@@ -77,13 +77,25 @@ def test_a_single_count_in_a_long_walk_is_found(explored):
     assert explored({"sit": SIT, "claim": claim}, repeats=14)["claim", "claim"].plain == "unserial"
 
 
-def test_the_step_of_a_mix_that_crosses_a_threshold_meets_the_transaction_that_has_it(explored):
+@pytest.mark.parametrize(
+    ("other", "claim"),
+    [
+        ("insert into note default values", noting(f"{SEATS} >= 6")),
+        (
+            "insert into note (body) values ('closed')",
+            f"insert into note select where {SEATS} < 6 and not exists (select from note where body = 'closed')",
+        ),
+    ],
+    ids=["not the last step", "another has the same effect"],
+)
+def test_the_step_of_a_mix_that_crosses_a_threshold_meets_the_transaction_that_has_it(explored, other, claim):
     work = {
         "invite": "insert into guest select where not exists (table guest)",
         "sit": "with gone as (delete from guest returning 1) insert into seat select from gone",
-        "claim": noting(f"{SEATS} >= 6"),
+        "other": other,
+        "claim": claim,
     }
-    assert explored(work, repeats=21)["sit", "claim"].plain == "reader"
+    assert explored(work, repeats=28)["sit", "claim"].plain == "reader"
 
 
 @pytest.mark.parametrize("repeats", [0, 2])
@@ -93,4 +105,8 @@ def test_every_plan_says_that_no_time_passed(explored, repeats):
 
 
 def test_the_plan_says_how_long_the_mixes_could_be(explored):
-    assert "for up to 4 rounds" in str(explored({"sit": SIT, "invite": INVITE}, repeats=8))
+    assert "each had up to 4 turns" in str(explored({"sit": SIT, "invite": INVITE}, repeats=8))
+
+
+def test_the_plan_says_that_an_ignore_reaches_into_answers(explored):
+    assert "nor do answer fields with their names or values" in str(explored({"sit": SIT}, ignore=["seat.body"]))
