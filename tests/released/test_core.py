@@ -14,7 +14,8 @@ from tests.helpers import ROOT
 from tests.helpers.release import environment
 
 RELEASES = [
-    "dea548e",
+    "c40578d",
+    pytest.param("dea548e", marks=pytest.mark.exhaustive),
     pytest.param("5e271eb", marks=pytest.mark.exhaustive),
     pytest.param("997a494", marks=pytest.mark.exhaustive),
 ]
@@ -56,7 +57,8 @@ def test_a_released_program_continues_a_released_chain_in_turns_with_the_release
 @pytest.mark.parametrize(
     ("release", "page"),
     [
-        ("dea548e", "README.md"),
+        ("c40578d", "README.md"),
+        pytest.param("dea548e", "README.md", marks=pytest.mark.exhaustive),
         pytest.param("5e271eb", "README.md", marks=pytest.mark.exhaustive),
         pytest.param("997a494", "README.md", marks=pytest.mark.exhaustive),
         pytest.param("997a494", "docs/python.md", marks=pytest.mark.exhaustive),

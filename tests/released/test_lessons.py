@@ -16,7 +16,7 @@ pytestmark = pytest.mark.timeout(900)
 #: These lessons need Kubernetes.
 ON_KIND = ("15-kubernetes", "16-kubernetes", "05-kubernetes")
 #: Exercises that these releases' lessons no longer have. Their solutions are there for readers with older copies.
-REPLACED = dict.fromkeys(("5e271eb", "dea548e"), ("05-common", "06-anomaly"))
+REPLACED = dict.fromkeys(("5e271eb", "dea548e", "c40578d"), ("05-common", "06-anomaly"))
 
 
 def lessons() -> Iterator[object]:

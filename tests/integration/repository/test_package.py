@@ -31,7 +31,7 @@ from tests.helpers.git import git, lacks
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
-VERSION = "0.3.0"
+VERSION = "0.4.0"
 
 
 def tool(*command: str | Path, **options: Path) -> str:
