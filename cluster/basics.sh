@@ -11,6 +11,13 @@ fi
 
 export KUBERC=off # a user's ~/.kube/kuberc may change what kubectl does: with `delete --interactive` it deletes nothing here
 
+# BuildKit needs Docker's plugin buildx, which Debian's packages lack. Without it, the deprecated builder is the only one.
+# An attestation would add a second platform to each image, which the nodes have no use for.
+choose_builder() {
+  export DOCKER_BUILDKIT=0 BUILDX_NO_DEFAULT_ATTESTATIONS=1
+  if timeout 20 docker buildx version >/dev/null 2>&1; then DOCKER_BUILDKIT=1; fi
+}
+
 # The scripts overwrite and delete files in their directories, so they use only a directory that is new, empty or marked as theirs.
 # Earlier versions left no mark: their directories are known by one of the FILES.
 claim() { # claim DIRECTORY VARIABLE FILES...: VARIABLE is the setting that chose the directory

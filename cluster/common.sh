@@ -12,12 +12,16 @@ name=${PGHC_KIND:-pghc-$user} # one name per user keeps containers, networks and
 label=app.kubernetes.io/part-of=pghc
 
 start=$SECONDS
-step() { printf '%4d s  %s\n' $((SECONDS - start)) "$*"; }
+step() { # the progress line of `pghc` or of a notebook has its own clock
+  if [ "${PGHC_PROGRESS_LINE:-}" ]; then echo "$*"; else printf '%4d s  %s\n' $((SECONDS - start)) "$*"; fi
+}
 
 use_cluster() { # check the name, and set what the commands below need
   [[ $name =~ ^[a-z0-9][a-z0-9-]{0,40}$ ]] || fail "the name $name must be of a-z, 0-9 and hyphens"
   export KIND_EXPERIMENTAL_DOCKER_NETWORK=$name
   work=$PGHC_CACHE/kind/$name
+  kubectl_link=$work/bin/kubectl # see kubectl.sh
+  PATH=$work/bin:$PATH
 }
 # Every command has a time-out. The user's own kubeconfig is neither read nor changed
 bounded() { timeout --foreground "$@"; }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The tests on Kubernetes, as CI runs them. Starts a container engine if none runs, creates a cluster, and removes both at the end.
 # Arguments go to pytest. `test.sh --images` only builds the images, which otherwise the tests wait for.
+# After a failure, the logs of all nodes and pods are saved in the directory PGHC_KIND_LOGS, if that is set.
 # Exit code 77: skipped, because no container engine can be started here.
 set -euo pipefail
 engine=$(dirname "$0")/node-image/engine.sh
@@ -12,14 +13,15 @@ docker info >/dev/null 2>&1 || started=yes
   exit 77
 }
 . "$(dirname "$0")/common.sh"
-PATH=$built:$PATH # a kubectl that up.sh has fetched has the cluster's version
 export PGHC_KIND=$name-test # never the user's own cluster, because this one is removed at the end
 end() {
+  local code=$?
+  if [ $code != 0 ] && [ "${PGHC_KIND_LOGS:-}" ]; then bounded 300 kind export logs "$PGHC_KIND_LOGS" --name "$PGHC_KIND" || true; fi
   "$here/down.sh" --name "$PGHC_KIND" || true
   [ ! "$started" ] || "$engine" stop
 }
 trap end EXIT
 if [ "${1:-}" = --images ]; then "$here/up.sh" --name "$PGHC_KIND" --images; exit; fi
 "$root/scripts/venv.sh" all # up.sh installs no pytest
-"$here/up.sh" --name "$PGHC_KIND"
+"$here/up.sh" --name "$PGHC_KIND" --keep # `end` removes it, after it has saved the logs
 cd "$root" && THROWAWAY_CLUSTER=yes .venv/bin/python -m pytest -m kind "$@"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Create a multi-region Kubernetes cluster with kind and start the lab on it, or repair the cluster that exists.
 . "$(dirname "$0")/common.sh"
+. "$here/kubectl.sh"
 
 usage() {
   cat <<'TEXT'
@@ -30,8 +31,7 @@ while [ $# -gt 0 ]; do
   esac
 done
 use_cluster
-# 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names. Older images limit the processor and memory of
-# kindnet, which then delays connections under our NetworkPolicies
+# 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names
 stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
 # The image of node-image/build.sh, and that of its older version, which compiled Kubernetes
 own_images=(kindest/node:v1.34.3-debian kindest/node:v1.34.4-source)
@@ -136,7 +136,7 @@ choose_node_image() {
   for node_image in $stock "${own_images[@]}"; do
     if docker image inspect "$node_image" >/dev/null 2>&1; then return; fi
   done
-  step "fetching the node image ${stock%@*}"
+  step "fetching the node image ${stock%@*}, which takes some minutes, once"
   node_image=$stock
   local code=0
   run timeout 600 docker pull --quiet $stock >/dev/null 2>"$work/pull" || code=$?
@@ -155,19 +155,20 @@ build_node_image() { # build_node_image CODE MESSAGE: of the failed pull. A buil
   command -v apt-get >/dev/null || fail "$what" "${remedies[@]}"
   command -v go >/dev/null || fail "$what" "${remedies[@]}" "With Go 1.26 or later (https://go.dev/dl), cluster/up.sh builds a node image."
   [ "$(id -u)" = 0 ] || fail "$what" "${remedies[@]}" "Or build one, once: sudo --preserve-env=HOME,PGHC_CACHE env PATH=\"\$PATH\" cluster/node-image/build.sh"
-  step "no registry answers (${2:0:120}): building the node image. This takes about 10 minutes, once"
+  step "no registry answers, so the node image is built here. This takes about 10 minutes, once"
   run timeout 7200 "$here/node-image/build.sh" > "$work/built" || exit 2
   node_image=$(cat "$work/built")
 }
 
-get_programs() {
-  local program
-  for program in kind kubectl; do
-    ! command -v $program >/dev/null || continue
-    step "$program is not installed: fetching it from conda-forge"
-    run timeout 3600 "$here/node-image/build.sh" --programs $program 2>&1 ||
-      fail "$program is not installed, and could not be fetched" "The reason is in the lines above. Or install it: ${download[$program]}"
-  done
+fetch_program() { # fetch_program NAME LACK WHERE: WHERE tells the user how else to get it
+  step "$2: fetching $1 from conda-forge"
+  run timeout 3600 "$here/node-image/build.sh" --programs "$1" ||
+    fail "$2, and $1 could not be fetched" "The reason is in the lines above. Or install it: $3"
+}
+
+get_programs() { # get_programs NODE_IMAGE
+  command -v kind >/dev/null || fetch_program kind "kind is not installed" "${download[kind]}"
+  choose_kubectl "$1"
 }
 
 state() { # the state of the cluster's containers: none, running, stopped (at least one is stopped or paused) or incomplete
@@ -186,7 +187,7 @@ only_a_part() {
 create() {
   room
   choose_node_image
-  get_programs
+  get_programs "$node_image"
   build_images
   if ! exists && bounded 20 docker network inspect "$name" >/dev/null 2>&1; then touch "$work/borrowed-network"; fi
   pghc config "$work/topology.json" --name "$name" > "$work/kind.yaml"
@@ -212,7 +213,7 @@ create_by_kind() { # records its process first: if this script is killed, the ne
 
 begin() { # an existing cluster, whose nodes run or were stopped by a reboot, by docker or by a fault
   local paused stopped said=
-  get_programs
+  get_programs "$(bounded 20 docker inspect --format '{{.Config.Image}}' "$name-control-plane")"
   mapfile -t paused < <(nodes --filter status=paused)
   mapfile -t stopped < <(nodes --filter status=exited)
   if [ ${#paused[@]} != 0 ]; then
@@ -289,13 +290,16 @@ load_into() { # load_into NODE: as `kind load` does, which before kind 0.32 refu
 # build or to apply. The topology is one of the objects
 made_of() {
   (cd "$root" && find cluster pghc requirements/all.txt -type f -not -name '*.pyc' -not -name '*.md' -print0 | sort -z | xargs -0 sha256sum)
-  k get statefulsets,deployments,jobs,services,configmaps,secrets,networkpolicies,poddisruptionbudgets -A -l $label \
+  k get statefulsets,deployments,jobs,services,configmaps,secrets,poddisruptionbudgets -A -l $label \
     -o jsonpath='{range .items[*]}{.metadata.uid} {.metadata.generation}{"\n"}{end}'
 }
 is_unchanged() { [ -s "$work/made_of" ] && made_of 2>/dev/null | cmp -s - "$work/made_of"; }
 
 install() {
-  [ "$made" = new ] || step "looking for changes"
+  if [ "$made" != new ]; then
+    step "looking for changes"
+    k delete networkpolicies -A -l $label >/dev/null # released versions made some
+  fi
   rm -rf "${work:?}/manifests"
   pghc write "$work/topology.json" --images "${images[@]}" --manifests "$here/manifests" "$work/manifests"
   run roll || exit 2
@@ -383,17 +387,20 @@ wait_for_answers() {
 }
 
 say_it_is_up() {
+  local variable='' option='' path=''
+  if [ "$name" != "pghc-$user" ]; then variable="PGHC_KIND=$name " option=" --name $name"; fi
+  [ "$kubectl_link" -ef "$(users_kubectl)" ] || printf -v path ' PATH=%q:"$PATH"' "${kubectl_link%/*}"
   step "the cluster $name is up${1:-}"
-  echo "        Look at it:   .venv/bin/pghc status --backend kind"
-  echo "        Remove it:    cluster/down.sh"
-  local path=''
-  [ "$(command -v kubectl)" != "$built/kubectl" ] || printf -v path ' PATH="$PATH":%q' "$built"
+  [ ! "${PGHC_PROGRESS_LINE:-}" ] || return 0 # a progress line shows only the last step
+  echo "        Look at it:   $variable.venv/bin/pghc status --backend kind"
+  echo "        Remove it:    cluster/down.sh$option"
+  echo "        Manifests:    $work/manifests"
   printf '        For kubectl:  export KUBECONFIG=%q%s\n' "$work/kubeconfig" "$path"
 }
 
 main() {
   check
-  if [ "$only_images" ]; then choose_node_image; get_programs; build_images; step "the images and programs are ready"; return; fi
+  if [ "$only_images" ]; then choose_node_image; get_programs "$node_image"; build_images; step "the images and programs are ready"; return; fi
   found=$(state)
   if [ "$found" = running ] || [ "$found" = stopped ]; then
     begin

@@ -62,7 +62,7 @@ def running_kind() -> Iterator[Kind]:
 def no_container_engine() -> str:
     """Why no cluster can be made on Kubernetes here; empty if it can."""
     path = environment()["PATH"]
-    if missing := [tool for tool in ("docker", "kind", "kubectl") if not shutil.which(tool, path=path)]:
+    if missing := [tool for tool in ("docker", "kind") if not shutil.which(tool, path=path)]:
         return f"no cluster on Kubernetes: {', '.join(missing)} not installed"
     try:
         done = subprocess.run(["docker", "info"], capture_output=True, text=True, timeout=20, check=False)

@@ -8,7 +8,7 @@ cd "$(dirname "$0")"
 here=$PWD root=$(cd ../.. && pwd)
 python=$root/.venv/bin/python
 cache=$PGHC_CACHE/images
-export DOCKER_BUILDKIT=0
+choose_builder
 
 "$root/scripts/venv.sh" lab # locked.py reads the dependencies of the API from its installed packages
 claim "$cache" PGHC_CACHE context/postgres/server.sh
@@ -44,7 +44,7 @@ build() { # build NAME DIRECTORY: an image tagged by the content of its build di
   chmod -R u=rwX,go=rX "$2"
   image=pghc/$1:$(cd "$2" && { echo "$base"; find . -type f -print0 | sort -z | xargs -0 sha256sum; } | sha256sum | cut -c 1-12)
   if ! have "$image"; then
-    say "building $image"
+    say "building $image, which takes up to some minutes"
     docker build --quiet --network host "${proxies[@]}" --build-arg BASE="$base" --tag "$image" "$2" >/dev/null 2>"$cache/$1.log" ||
       { cat "$cache/$1.log" >&2; exit 1; }
     # the nodes have their own copies, so the previous image can be removed. Our tags are hashes; others are the user's
@@ -58,7 +58,7 @@ base=debian@sha256:3a39a0592364683e6bab97937b72cad5a8fa6dcbbee90edb3bb48c7f8e94f
 if ! have $base; then
   if have pghc-node/debian; then
     base=pghc-node/debian
-  elif ! why=$(timeout --foreground 300 docker pull --quiet $base 2>&1); then
+  elif say "fetching Debian's image" && ! why=$(timeout --foreground 300 docker pull --quiet $base 2>&1); then
     have debian:trixie-slim || fail "Debian's image cannot be pulled: ${why:-not finished after 5 minutes}" "Try it yourself: docker pull $base" \
       "On Debian without a registry, \`sudo env PATH=\"\$PATH\" cluster/node-image/build.sh\` makes such an image."
     base=debian:trixie-slim
@@ -70,6 +70,7 @@ context() { # context NAME: an empty build directory with the image's own files 
   cp -r "$here/$1" "$cache/context/$1"
 }
 
+say "collecting the servers' programs"
 context postgres
 context zookeeper
 "$python" "$here/servers.py" "$conda_platform" "$cache/context/postgres/postgres" "$cache/context/zookeeper/jars"

@@ -2,7 +2,7 @@
 # Build a kind node image for a machine that reaches no container registry, and print its name. Kubernetes comes from conda-forge and
 # the system from Debian. etcd and CoreDNS are compiled, because conda-forge's are too old for kubeadm.
 # Needs root, a Docker engine, Go >= 1.26 and Debian's gcc. Build files: $PGHC_CACHE, outside the tree.
-# `build.sh --programs kind kubectl` only fetches the named programs from conda-forge. That needs none of these.
+# `build.sh --programs kind kubectl` only fetches the named programs from conda-forge, which needs none of these. kubectl-1.N is another version.
 . "$(dirname "$0")/../surroundings.sh"
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -19,18 +19,20 @@ pause=3.10
 node_files=sigs.k8s.io/kind@v0.33.0 # the Go module with the entry point and the systemd units of a node
 debian=trixie
 image=kindest/node:v$kubernetes-debian
-export DOCKER_BUILDKIT=0 # the engine that Debian packages has no BuildKit
 
 say() { printf '        %s\n' "$*" >&2; }
 build() { docker build --quiet --tag "$1" "$2" >/dev/null 2>"$cache/build.log" || { cat "$cache/build.log" >&2; exit 1; }; }
 have() { docker image inspect "$1" >/dev/null 2>&1; }
 
 tools() { # what the build itself needs, of Debian's packages
-  local missing=()
+  local missing=() said
   command -v mmdebstrap >/dev/null || missing+=(mmdebstrap debian-archive-keyring)
   command -v jq >/dev/null || missing+=(jq)
   command -v gcc >/dev/null || missing+=(gcc libc6-dev)
-  [ ${#missing[@]} = 0 ] || { say "installing ${missing[*]}"; apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; }
+  [ ${#missing[@]} != 0 ] || return 0
+  say "installing ${missing[*]}"
+  said=$(apt-get update -qq 2>&1 && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" 2>&1) ||
+    fail "${missing[*]} could not be installed: $(tail -n 3 <<< "$said")" "Repair that, and run this again."
 }
 
 fetch() { # fetch NAME SPEC...: prints the directory of these programs of conda-forge
@@ -38,16 +40,17 @@ fetch() { # fetch NAME SPEC...: prints the directory of these programs of conda-
   (cd "$root" && .venv/bin/python -m pghc.cluster.conda "$@")
 }
 
-programs() { # programs NAME...: kind, kubectl or both, unless the cache has them
+programs() { # programs NAME...: unless the cache has them
   local program fetched
   for program in "$@"; do
     [ ! -x "$bin/$program" ] || continue
     case $program in
       kind) fetched=$(fetch kind 'kubernetes-kind>=0.31') ;;
       kubectl) fetched=$(fetch kubectl "kubernetes-client=$kubernetes") ;;
+      kubectl-1.*) fetched=$(fetch kubectl "kubernetes-client=${program#kubectl-}") ;;
       *) fail "--programs fetches kind and kubectl, not $program" ;;
     esac
-    cp "$fetched/$program" "$cache/tmp/$program.$$"
+    cp "$fetched/${program%%-*}" "$cache/tmp/$program.$$"
     mv "$cache/tmp/$program.$$" "$bin/$program" # an interruption leaves no half program in bin
   done
 }
@@ -130,6 +133,7 @@ node() { # kind's own node files, the kubelet, and those images unpacked into it
 claim "$cache" PGHC_CACHE compile.log
 mkdir -p "$bin" "$cache/tmp"
 if [ "${1:-}" = --programs ]; then programs "${@:2}"; exit; fi
+choose_builder
 if ! have "$image" || [ "${1:-}" = --again ]; then
   rm -f "$bin"/{kind,kubectl} # they may be of other versions
   tools

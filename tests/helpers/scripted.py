@@ -21,6 +21,7 @@ TOOLS = (
     "grep",
     "head",
     "id",
+    "ln",
     "ls",
     "mkdir",
     "mv",
@@ -67,6 +68,9 @@ class Machine:
 
     def has(self, program: str, script: str) -> None:
         self.script(self.programs / program, script)
+
+    def has_kubectl(self, script: str = "exit 0", version: str = "Client Version: v1.34.3") -> None:
+        self.has("kubectl", f"[ \"$1\" != version ] || {{ echo '{version}'; exit; }}\n{script}")
 
     def script(self, path: str | Path, script: str) -> None:
         file = self.checkout / path

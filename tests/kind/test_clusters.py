@@ -16,7 +16,6 @@ from pathlib import Path
 
 import pytest
 
-from pghc.cluster.kubernetes import programs
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests import Images, cut, kind_config, pod, write
 from pghc.cluster.topologies import load
@@ -65,7 +64,7 @@ def name(region: str, kind: Kind) -> str:
 def world(running_kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
     """Two clusters of one node in the network of the big one, with its node image and its images."""
     kind, directory = running_kind, tmp_path_factory.mktemp("clusters")
-    environment = programs.environment() | {
+    environment = kind.access._environment() | {
         "KUBECONFIG": str(directory / "kubeconfig"),
         "KIND_EXPERIMENTAL_DOCKER_NETWORK": kind.cluster,
         "PGHC_DIR": str(directory / "pghc"),

@@ -307,7 +307,7 @@ def test_a_servers_memory_is_reported_and_follows_its_pods_limit(kind: Kind) -> 
 
 def objects(kind: Kind) -> dict[str, tuple[str, int]]:
     """Every object of the lab: its uid and the number of its last change of specification."""
-    kinds = "statefulsets,deployments,jobs,services,configmaps,secrets,persistentvolumeclaims,networkpolicies,pods"
+    kinds = "statefulsets,deployments,jobs,services,configmaps,secrets,persistentvolumeclaims,pods"
     found: dict[str, Any] = json.loads(kubectl(kind, "get", kinds, "-A", "-l", SELECTOR, "-o", "json"))
     return {
         f"{each['kind']}/{each['metadata']['namespace']}/{each['metadata']['name']}": (
@@ -343,6 +343,10 @@ def test_every_pod_runs_on_its_regions_node_as_an_ordinary_user_on_a_read_only_r
             assert container["resources"]["requests"]
 
 
+def test_the_lab_on_kind_has_no_network_policy(kind: Kind) -> None:
+    assert kubectl(kind, "get", "networkpolicies", "-A", "-l", SELECTOR, "-o", "name") == ""
+
+
 def test_nothing_listens_for_other_machines(kind: Kind) -> None:
     command = ["docker", "port", f"{kind.cluster}-control-plane"]
     mapped = subprocess.run(command, check=True, capture_output=True, text=True, timeout=30).stdout
@@ -373,5 +377,6 @@ def test_the_overlay_for_a_real_cluster_is_accepted_by_kubernetes(kind: Kind, tm
         kubectl(kind, "delete", "namespace", *names, "--wait=false")
     assert accepted.count("statefulset.apps/") == 3 * len(names)
     assert accepted.count("poddisruptionbudget.policy/") == 4 * len(names)
+    assert accepted.count("networkpolicy.networking.k8s.io/") == 2 * len(names)
     assert "deployment.apps/gateway" not in accepted
     assert all("server dry run" in line for line in accepted.splitlines())

@@ -8,4 +8,3 @@ resources:
 - zookeeper.yaml
 - api.yaml
 - setup.yaml
-- network.yaml

@@ -7,6 +7,7 @@ Kubernetes node: one per region, and the control plane.
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
 import time
@@ -231,7 +232,17 @@ class Access:
     def kubectl(self, *arguments: str, seconds: float = ANSWER) -> str:
         """The output of kubectl on this cluster, without any setting of the user. Raises `ClusterError`."""
         ours = ("--kubeconfig", str(self.files / "kubeconfig"), "--context", f"kind-{self.cluster}")
-        return programs.output(["kubectl", *arguments], seconds, ours)
+        return programs.output(["kubectl", *arguments], seconds, ours, self._environment())
+
+    @property
+    def _kubectl_link(self) -> Path:
+        """The link to the kubectl that fits this cluster, which ``cluster/kubectl.sh`` makes."""
+        return self.files / "bin/kubectl"
+
+    def _environment(self) -> dict[str, str]:
+        """That of docker and kubectl, with this cluster's kubectl first on ``PATH``."""
+        environment = programs.environment()
+        return environment | {"PATH": f"{self._kubectl_link.parent}{os.pathsep}{environment['PATH']}"}
 
     def docker(self, *arguments: str, seconds: float = 60) -> str:
         """The output of docker. Raises `ClusterError`."""

@@ -77,10 +77,12 @@ class Kind(Replacing):
     def put_on_path(self) -> None:
         """Let kubectl, kind and psql work in this process's shells, on this cluster and without options."""
         before = os.environ.get("PATH", os.defpath).split(os.pathsep)
-        path = [str(programs.SCRIPTS / "bin"), *before, str(programs.built())]
+        path = [str(programs.SCRIPTS / "bin"), str(self.access._kubectl_link.parent), *before, str(programs.built())]
         os.environ["PATH"] = os.pathsep.join(dict.fromkeys(path))
         os.environ["KUBECONFIG"] = str(self.access.files / "kubeconfig")
         os.environ.update(programs.NO_KUBERC)
+        # Over WebSockets, `kubectl exec` sometimes prints "Unknown stream id 1, discarding message"
+        os.environ["KUBECTL_REMOTE_COMMAND_WEBSOCKETS"] = "false"
 
     # Backend
 
@@ -299,8 +301,10 @@ class Kind(Replacing):
     def uncordon(self, region: str) -> None:
         self.kubectl("uncordon", self.access.machine(region))
 
-    def _is_in_maintenance(self) -> bool:
-        """Whether a node is cordoned. Its servers may all answer, but a deleted pod would not come back."""
+    def _needs_up(self) -> bool:
+        """Whether a lesson would fail although all servers answer: no kubectl is chosen, or a node is cordoned."""
+        if not self.access._kubectl_link.exists():
+            return True
         return any(node.get("spec", {}).get("unschedulable") for node in self.access.get("nodes"))
 
     def stop_node(self, region: str) -> None:

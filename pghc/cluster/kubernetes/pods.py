@@ -171,7 +171,9 @@ def control(wan: Wan, token: str) -> Callable[..., Awaitable[None]]:
             case "DELETE", ["links"]:
                 wan.heal_links()
             case "PATCH", ["links", source, target]:
-                wan.set_link(source, target, **_change(body))
+                change = _change(body)
+                wan.set_link(source, target, **change)
+                say(f"the link {source} → {target} is set to {json.dumps(change)}")
             case _:
                 raise BadInput(f"there is no {method} /{'/'.join(path)}")
         return [asdict(link) for link in wan.links()]

@@ -11,9 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from queue import Empty, Queue
-from tempfile import TemporaryFile
 from threading import Thread
-from typing import IO
+from typing import IO, NamedTuple
 
 from pghc.cluster import Progress
 from pghc.cluster.guard import Guard
@@ -84,7 +83,7 @@ def output(
 
 
 def run_script(name: str, arguments: Sequence[str], seconds: float, progress: Progress) -> None:
-    """Run a script of ``cluster/``, which has ended when this returns or raises. Its lines go to ``progress``.
+    """Run a script of ``cluster/``, which has ended when this returns or raises. Its steps go to ``progress``.
 
     Raises `ClusterError` with the script's own error message.
     """
@@ -92,58 +91,71 @@ def run_script(name: str, arguments: Sequence[str], seconds: float, progress: Pr
     if not script.exists():
         raise ClusterError(f"{script} is missing", "The kind backend needs the repository: clone it, `make kind`.")
     deadline = time.monotonic() + seconds
+    env = {key: value for key, value in os.environ.items() if key not in BEFORE_BASH}
     last = ""
-    with TemporaryFile("w+") as errors:
-        # In a session of its own Ctrl-C does not reach the script, and this process tells it once
-        process = subprocess.Popen(
-            [script, *arguments],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=errors,
-            text=True,
-            env={key: value for key, value in os.environ.items() if key not in BEFORE_BASH},
-            start_new_session=True,
-        )
-        guard = Guard(["/bin/sh", "-c", 'kill -s TERM -- "-$0"', str(process.pid)])
-        try:
-            assert process.stdout
-            for line in _lines(process.stdout, deadline):
-                last = line.strip()
-                progress(last)
-            process.wait(max(deadline - time.monotonic(), 1))
-        except (TimeoutError, subprocess.TimeoutExpired):
-            raise ClusterError(
-                f"cluster/{name} did not end within {seconds:g} s{f'; its last step was: {last}' if last else ''}",
-                "Run it again: it continues, or starts from the beginning.",
-            ) from None
-        finally:
-            _end(process)
-            guard.dismiss()
-        if process.returncode:
-            errors.seek(0)
-            what = errors.read().strip().removeprefix("error: ")
-            raise ClusterError(what or f"cluster/{name} failed with exit code {process.returncode}")
+    errors: list[str] = []
+    # In a session of its own Ctrl-C does not reach the script, and this process tells it once
+    process = subprocess.Popen(
+        [script, *arguments],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        errors="replace",
+        env=env | {"PGHC_PROGRESS_LINE": "yes"},
+        start_new_session=True,
+    )
+    guard = Guard(["/bin/sh", "-c", 'kill -s TERM -- "-$0"', str(process.pid)])
+    try:
+        # The programs that a script calls print their result on standard output, and their steps on standard error
+        for line in _lines(process, deadline):
+            if line.is_stderr:
+                errors.append(line.text)
+            if step := line.text.strip():
+                last = step
+                progress(step)
+        process.wait(max(deadline - time.monotonic(), 1))
+    except (TimeoutError, subprocess.TimeoutExpired):
+        raise ClusterError(
+            f"cluster/{name} did not end within {seconds:g} s{f'; its last step was: {last}' if last else ''}",
+            "Run it again: it continues, or starts from the beginning.",
+        ) from None
+    finally:
+        _end(process)
+        guard.dismiss()
+    if process.returncode:
+        what = "".join(errors).strip().removeprefix("error: ")
+        raise ClusterError(what or f"cluster/{name} failed with exit code {process.returncode}")
 
 
-def _lines(stream: IO[str], deadline: float) -> Iterator[str]:
-    """Each line as it arrives. Raises `TimeoutError` at the deadline, if the stream has not ended."""
-    arrived: Queue[str | None] = Queue()
+class _Line(NamedTuple):
+    text: str
+    is_stderr: bool
 
-    def read() -> None:
-        with suppress(ValueError):  # closed
-            for line in stream:
-                arrived.put(line)
+
+def _lines(process: subprocess.Popen[str], deadline: float) -> Iterator[_Line]:
+    """Each line of both outputs as it arrives. Raises `TimeoutError` at the deadline, if they have not ended."""
+    arrived: Queue[_Line | None] = Queue()
+
+    def read(stream: IO[str]) -> None:
+        with stream:
+            for text in stream:
+                arrived.put(_Line(text, is_stderr=stream is process.stderr))
         arrived.put(None)
 
-    Thread(target=read, daemon=True).start()
-    while True:
+    streams = [process.stdout, process.stderr]
+    for stream in streams:
+        Thread(target=read, args=[stream], daemon=True).start()
+    open_streams = len(streams)
+    while open_streams:
         try:
             line = arrived.get(timeout=max(deadline - time.monotonic(), 0.01))
         except Empty:
             raise TimeoutError from None
         if line is None:
-            return
-        yield line
+            open_streams -= 1
+        else:
+            yield line
 
 
 def _end(process: subprocess.Popen[str]) -> None:

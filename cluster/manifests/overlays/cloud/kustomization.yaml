@@ -6,6 +6,7 @@ resources:
 - network.yaml
 components:
 - ../budgets
+- ../policies
 patches:
 - target:
     kind: StatefulSet

@@ -479,6 +479,38 @@ def test_a_script_that_says_nothing_and_does_not_end_is_ended_with_its_children(
     assert eventually(lambda: gone(stage.directory / "child"))
 
 
+def test_the_steps_on_both_outputs_of_a_script_are_reported_while_it_runs(stage, monkeypatch):
+    heard = []
+
+    def hear(step):
+        heard.append(step)
+        (stage.directory / step).touch()
+
+    awaits = "until [ -e FILES/{} ]; do sleep 0.05; done"
+    script(stage, monkeypatch, f"echo one; {awaits.format('one')}; echo '  two' >&2; {awaits.format('two')}")
+    programs.run_script("down.sh", [], 60, hear)
+    assert heard == ["one", "two"]
+
+
+def test_the_error_of_a_script_has_what_it_said_on_standard_error(stage, monkeypatch):
+    kind = script(stage, monkeypatch, "echo a step; printf 'error: it broke\\n  Repair it.\\n' >&2; exit 2")
+    with pytest.raises(ClusterError, match=r"^it broke\s+Repair it\.$"):
+        kind.down()
+
+
+def test_the_backend_and_a_lessons_shell_use_the_kubectl_that_up_has_chosen(stage):
+    stage.kubectl("echo of the user")
+    stage._program("fitting", "echo chosen")
+    kind = Kind("x")
+    assert kind._needs_up()
+    with patch.dict(os.environ):
+        kind.put_on_path()  # a lesson does that before the cluster exists
+        (kind.access.files / "bin").mkdir(parents=True)
+        (kind.access.files / "bin/kubectl").symlink_to(stage.directory / "fitting")
+        assert subprocess.check_output(["kubectl"], text=True, timeout=30) == "chosen\n"
+    assert kind.kubectl("version") == "chosen\n"
+
+
 def test_an_interruption_ends_the_script_which_may_tidy_up(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     tidy = "trap 'touch FILES/tidied; exit 143' TERM; echo $$ > FILES/child; echo begun; sleep 60 & wait"
     kind = script(stage, monkeypatch, tidy)

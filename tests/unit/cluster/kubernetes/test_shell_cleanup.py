@@ -18,7 +18,7 @@ def engine(machine: Machine, answers: str) -> Path:
     asked = machine.checkout / "asked"
     machine.has("docker", f'echo "docker $*" >> {asked}; case "$*" in {answers} info*) echo / ;; esac')
     machine.has("kind", f'echo "kind $*" >> {asked}; [ "$1" != create ]')
-    machine.has("kubectl", "exit 1")
+    machine.has_kubectl("exit 1")
     return asked
 
 
@@ -81,9 +81,9 @@ def test_the_directory_of_a_released_version_is_recognised_without_a_mark(machin
     assert not work.exists()
 
 
-def test_a_new_image_replaces_only_our_previous_one_and_is_built_through_the_users_proxy(machine: Machine) -> None:
-    tags = "printf 'pghc/pghc:%s\\n' 0123456789ab mine"
-    asked = engine(machine, f'version*) echo amd64 ;; "image inspect pghc/"*) exit 1 ;; images*) {tags} ;;')
+def builder(machine: Machine, answers: str) -> Path:
+    """An engine that lacks the lab's images, and all else that their build needs. Returns the log of its calls."""
+    asked = engine(machine, f'version*) echo amd64 ;; "image inspect pghc/"*) exit 1 ;; {answers}')
     machine.python(
         """case "$*" in *--target*)
             while [ "$1" != --target ]; do shift; done
@@ -92,6 +92,18 @@ def test_a_new_image_replaces_only_our_previous_one_and_is_built_through_the_use
     )
     machine.links("cmp", "cp", "find", "sha256sum", "xargs")
     machine.has("tar", "cat > /dev/null")
+    return asked
+
+
+@pytest.mark.parametrize(("buildx", "buildkit"), [("exit 0", "1"), ("exit 1", "0")])
+def test_buildkit_is_used_where_it_exists(machine, buildx, buildkit):
+    builder(machine, f'buildx*) {buildx} ;; build*) echo "$DOCKER_BUILDKIT" >> "$HOME/builders" ;;')
+    assert machine.run("images/build.sh").returncode == 0
+    assert (machine.cache / "builders").read_text().split() == [buildkit] * 3
+
+
+def test_a_new_image_replaces_only_our_previous_one_and_is_built_through_the_users_proxy(machine: Machine) -> None:
+    asked = builder(machine, "images*) printf 'pghc/pghc:%s\\n' 0123456789ab mine ;;")
     machine.variables["https_proxy"] = "http://proxy.invalid"
     done = machine.run("images/build.sh")
     assert done.returncode == 0, done
@@ -106,6 +118,17 @@ def test_the_tests_do_not_remove_the_cluster_that_the_user_has_chosen(machine: M
     machine.script("cluster/down.sh", 'echo "removes $2"')
     machine.variables["PGHC_KIND"] = "mine"
     assert machine.run("test.sh").stdout.endswith("removes mine-test\n")
+
+
+@pytest.mark.parametrize(("tests", "said"), [("exit 1", ["export logs logs", "removed"]), ("exit 0", ["removed"])])
+def test_after_a_failure_the_logs_are_saved_before_the_cluster_is_removed(machine, tests, said):
+    machine.has("docker", ENGINE)
+    machine.has("kind", 'echo "$1 $2 $3"')
+    machine.script("cluster/up.sh", '[[ " $* " = *" --keep "* ]]')
+    machine.script("cluster/down.sh", "echo removed")
+    machine.python(tests)
+    machine.variables["PGHC_KIND_LOGS"] = "logs"
+    assert machine.run("test.sh").stdout.splitlines()[1:] == said
 
 
 def test_an_engine_that_has_got_the_process_id_of_ours_is_not_stopped(machine: Machine) -> None:

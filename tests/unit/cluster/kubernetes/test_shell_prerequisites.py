@@ -68,14 +68,14 @@ def test_a_missing_program_is_fetched_once_without_go_or_root(
     machine: Machine, installed: str, missing: str, nodes: str
 ) -> None:
     machine.has("docker", f'case "$*" in *paused*|*created*) ;; ps*) for node in {nodes}; do echo $node; done ;; esac')
-    machine.has(installed, "echo some")
+    machine.has(installed, "echo Client Version: v1.34.3")
     machine.has("id", "echo 1000")
     reaches_conda_forge(machine)
     done = machine.up("--name", "x")
-    assert f"{missing} is not installed: fetching it from conda-forge" in done.stdout
+    assert f"{missing} is not installed: fetching {missing} from conda-forge" in done.stdout
     assert fetched(machine) == {missing}
     assert "is not installed" not in done.stderr
-    assert "fetching it" not in machine.up("--name", "x").stdout
+    assert "from conda-forge" not in machine.up("--name", "x").stdout
 
 
 @pytest.mark.parametrize(("installed", "missing"), [("kubectl", "kind"), ("kind", "kubectl")])
@@ -86,8 +86,11 @@ def test_if_a_program_cannot_be_fetched_it_says_why_and_how_else_to_get_it(
     machine.has(installed, "exit 0")
     reaches_conda_forge(machine, "echo 'the disk is full' >&2; exit 2")
     done = machine.up()
-    refused(done, f"{missing} is not installed, and could not be fetched", "install it: https://")
-    assert "the disk is full" in done.stdout
+    assert done.returncode == 2
+    reason, error, remedy = done.stderr.splitlines()
+    assert reason == "the disk is full"
+    assert error == f"error: {missing} is not installed, and {missing} could not be fetched"
+    assert "install it: https://" in remedy
     assert not fetched(machine)
 
 
@@ -140,7 +143,7 @@ def test_a_node_image_that_was_built_here_is_used_without_a_pull(machine: Machin
         "docker", f'case "$1" in image) [ "$3" = kindest/node:{version} ] ;; pull) exit 1 ;; info) echo / ;; esac'
     )
     machine.has("kind", '[ "$1" != create ] || { echo "ERROR: $*"; exit 1; }')
-    machine.has("kubectl", "exit 1")
+    machine.has_kubectl("exit 1")
     machine.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
     assert f"--image kindest/node:{version} " in machine.up("--name", "x", "--keep").stderr
 
@@ -166,8 +169,8 @@ def test_a_disk_with_room_for_the_nodes_but_not_for_the_images_is_too_small(mach
 @pytest.mark.parametrize("script", ["up.sh", "images/build.sh"])
 def test_the_environment_of_the_demo_is_completed_without_the_developers_tools(machine: Machine, script: str) -> None:
     machine.has("docker", ENGINE)
-    for program in ("kind", "kubectl"):
-        machine.has(program, "exit 1")
+    machine.has("kind", "exit 1")
+    machine.has_kubectl("exit 1")
     machine.run(script)
     assert set(machine.installs.read_text().split()) == {"lab"}
 
@@ -213,7 +216,7 @@ def test_a_cluster_that_lacks_a_regions_node_is_to_be_removed(machine: Machine) 
     three = "printf 'x-control-plane\\nx-worker\\nx-worker2\\n'"
     machine.has("docker", f'case "$*" in *paused*|*created*) ;; ps*) {three} ;; esac')
     machine.has("kind", "exit 0")
-    machine.has("kubectl", 'case "$*" in *"get nodes"*|*"get namespaces"*) echo some ;; esac')
+    machine.has_kubectl('case "$*" in *"get nodes"*|*"get namespaces"*) echo some ;; esac')
     done = machine.up("--name", "x")
     refused(done, "are missing, with their data; left are: x-control-plane x-worker x-worker2", "cluster/down.sh")
     assert len(done.stderr.splitlines()) == 2
@@ -224,7 +227,7 @@ def test_a_start_that_was_interrupted_continues_with_its_own_regions(machine: Ma
         "docker", 'case "$*" in *paused*|*created*) ;; ps*) printf "x-%s\\n" control-plane worker worker2 ;; esac'
     )
     machine.has("kind", "exit 0")
-    machine.has("kubectl", 'case "$*" in *"get nodes"*|*"get namespaces"*) echo some ;; esac')
+    machine.has_kubectl('case "$*" in *"get nodes"*|*"get namespaces"*) echo some ;; esac')
     for arguments in (("--regions", "2"), ()):
         assert "the images could not be built" in machine.up("--name", "x", *arguments).stderr, "the next step"
         assert "has another topology" in machine.up("--name", "x", "--regions", "3").stderr
@@ -240,7 +243,7 @@ def test_a_port_taken_while_nodes_were_stopped_is_named(machine: Machine) -> Non
         esac""",
     )
     machine.has("kind", "exit 0")
-    machine.has("kubectl", "exit 0")
+    machine.has_kubectl()
     refused(machine.up("--name", "x"), "127.0.0.1:41234", "ss -ltnp")
 
 
@@ -274,8 +277,14 @@ def test_the_engine_says_that_it_was_installed_and_runs(machine: Machine, tmp_pa
 
 # A start that succeeds
 
+#: A kubectl whose cluster is complete.
+ANSWERS = """echo "$KUBERC" > "$HOME/kuberc"; echo "$*" >> "$HOME/calls"
+    case "$*" in *"-o name") echo some ;; *"get jobs"*) printf '1\\n1\\n' ;; esac"""
 
-def complete(machine: Machine, *, paused: str = "", exited: str = "", load: str = "true") -> Path:
+
+def complete(
+    machine: Machine, *, paused: str = "", exited: str = "", load: str = "true", image: str = "kindest/node:v1.34.11"
+) -> Path:
     """A cluster x with two regions, in which all servers answer. Returns the log of docker's calls."""
     asked = machine.checkout / "asked"
     machine.has(
@@ -285,6 +294,7 @@ def complete(machine: Machine, *, paused: str = "", exited: str = "", load: str 
         *status=paused*) printf '{paused}' ;;
         *status=exited*) printf '{exited}' ;;
         *status=created*) ;;
+        inspect*) echo {image} ;;
         ps*) printf 'x-%s\\n' control-plane worker worker2 ;;
         *config.toml) printf '  [plugins.cri.containerd]\\n    # the snapshotter\\n    snapshotter = "native"\\n' ;;
         save*) echo "archive of ${{*:2}}" ;;
@@ -292,11 +302,7 @@ def complete(machine: Machine, *, paused: str = "", exited: str = "", load: str 
         esac""",
     )
     machine.has("kind", '[ "$1" != load ]')  # conda-forge's kind cannot load images into the stock node image
-    machine.has(
-        "kubectl",
-        """echo "$KUBERC" > "$HOME/kuberc"
-        case "$*" in *"-o name") echo some ;; *"get jobs"*) printf '1\\n1\\n' ;; esac""",
-    )
+    machine.has_kubectl(ANSWERS)
     for program in ("find", "xargs", "sha256sum", "cmp"):
         machine.has(program, "exit 0")
     machine.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
@@ -316,8 +322,8 @@ def test_up_says_that_nothing_changed_only_if_it_started_no_node(machine: Machin
 
 def test_up_can_build_the_images_without_creating_a_cluster(machine: Machine) -> None:
     machine.has("docker", ENGINE)
-    for program in ("kind", "kubectl"):
-        machine.has(program, 'touch "$HOME/used"')
+    machine.has("kind", 'touch "$HOME/used"')
+    machine.has_kubectl('touch "$HOME/used"')
     machine.script("cluster/images/build.sh", "touch \"$HOME/built\"; printf 'a:1\\nb:1\\nc:1\\n'")
     done = machine.up("--name", "x", "--images")
     assert (done.returncode, done.stderr) == (0, "")
@@ -341,10 +347,86 @@ def test_up_waits_without_errors_for_a_control_plane_that_is_busy_for_a_while(ma
         *"get jobs"*) [ -e "$HOME/back" ] || { touch "$HOME/back"; exit 1; }; printf '1\\n1\\n' ;;
         *"-o name") echo some ;;
         esac"""
-    machine.has("kubectl", busy)
+    machine.has_kubectl(busy)
     done = machine.up("--name", "x")
     assert (done.returncode, done.stderr) == (0, "")
     assert "waiting for the control plane" in done.stdout
+
+
+DEBIANS = 'Client Version: version.Info{Major:"1", Minor:"20", GitVersion:"v1.20.2", GoVersion:"go1.19.8"}'
+
+
+def with_kubectl(machine: Machine, version: str, image: str = "kindest/node:v1.34.11") -> Path:
+    """A complete cluster, a kubectl of the user, and one on conda-forge. Returns the log of the fetches."""
+    complete(machine, image=image)
+    machine.has_kubectl(ANSWERS, version)
+    fetches, programs = machine.checkout / "fetches", machine.checkout / "conda-forge"
+    machine.script(programs / "kubectl", f'touch "$HOME/ours-was-used"; {ANSWERS}')
+    machine.links("cp")
+    machine.python(
+        f"""[ "$3" != names ] || printf "a\\nb\\n"
+        [ "$2" != pghc.cluster.conda ] || {{ echo "$4" >> {fetches}; echo {programs}; }}"""
+    )
+    return fetches
+
+
+@pytest.mark.parametrize("version", ["v1.33.0", "v1.34.3-dispatcher", "v1.35.12"])
+def test_the_users_kubectl_is_used_within_one_minor_version_of_the_cluster(machine, version):
+    fetches = with_kubectl(machine, f"Client Version: {version}")
+    done = machine.up("--name", "x")
+    assert done.returncode == 0, done
+    assert (machine.cache / "kind/x/bin/kubectl").samefile(machine.programs / "kubectl")
+    assert not fetches.exists()
+    assert "PATH=" not in done.stdout
+
+
+@pytest.mark.parametrize("version", [DEBIANS, "Client Version: v1.32.4", "Client Version: v1.36.0", "no version"])
+def test_any_other_kubectl_gives_way_to_ours_which_is_fetched_once(machine, version):
+    fetches = with_kubectl(machine, version)
+    machine.has_kubectl("echo 'the unfit kubectl was used' >&2; exit 1", version)
+    first, second = machine.up("--name", "x"), machine.up("--name", "x")
+    assert (first.returncode, first.stderr, second.stderr) == (0, "", "")
+    assert f"{machine.programs}/kubectl does not fit Kubernetes 1.34" in first.stdout
+    assert fetches.read_text() == "kubernetes-client=1.34.3\n"
+    assert f'PATH={machine.cache}/kind/x/bin:"$PATH"' in second.stdout
+
+
+def test_a_cluster_of_another_version_gets_a_kubectl_of_that_version(machine):
+    fetches = with_kubectl(machine, "Client Version: v1.34.3", image="mirror.example:5000/v1.2.3/node:v1.31.9")
+    assert machine.up("--name", "x").returncode == 0
+    assert fetches.read_text() == "kubernetes-client=1.31\n"
+    assert (machine.cache / "ours-was-used").exists()
+
+
+def test_the_choice_follows_the_users_kubectl_also_with_the_link_on_the_path(machine):
+    with_kubectl(machine, "Client Version: v1.34.3")
+    link = machine.cache / "kind/x/bin/kubectl"
+    machine.variables["PATH"] = f"{link.parent}:{machine.programs}"
+    for version, chosen in [("v1.37.0", machine.cache / "node-image/bin"), ("v1.35.0", machine.programs)] * 2:
+        machine.has_kubectl(ANSWERS, f"Client Version: {version}")
+        assert machine.up("--name", "x").returncode == 0
+        assert link.readlink() == chosen / "kubectl"
+
+
+def test_the_closing_advice_names_the_cluster_and_its_rendered_manifests(machine):
+    complete(machine)
+    said = machine.up("--name", "x").stdout
+    assert "cluster/down.sh --name x\n" in said
+    assert "PGHC_KIND=x .venv/bin/pghc status" in said
+    assert re.search(f"Manifests: +{machine.cache}/kind/x/manifests\n", said)
+
+
+def test_a_progress_line_gets_steps_without_a_second_clock_and_ends_with_the_result(machine):
+    complete(machine)
+    machine.variables["PGHC_PROGRESS_LINE"] = "yes"
+    assert machine.up("--name", "x").stdout.splitlines()[-1] == "the cluster x is up; nothing had to be changed"
+
+
+def test_a_cluster_of_a_released_version_loses_its_network_policies(machine):
+    complete(machine)
+    machine.has("cmp", "exit 1")  # the files have changed
+    machine.up("--name", "x")
+    assert "delete networkpolicies -A -l app.kubernetes.io/part-of=pghc" in (machine.cache / "calls").read_text()
 
 
 def test_the_users_kuberc_is_ignored(machine: Machine) -> None:
@@ -400,7 +482,7 @@ class Town(Machine):
             "delete cluster") : > {self.containers}; : > {self.created} ;;
             esac""",
         )
-        self.has("kubectl", "exit 0")
+        self.has_kubectl()
         self.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
 
     def start(self) -> "subprocess.Popen[str]":
@@ -496,7 +578,7 @@ def test_a_removal_that_was_interrupted_is_finished_by_the_next_one(town: Town) 
 @pytest.mark.slow
 def test_a_cluster_that_not_all_nodes_have_joined_and_where_nothing_runs_is_made_anew(town: Town) -> None:
     town.containers.write_text("x-control-plane\nx-worker\nx-worker2\nx-worker3\n")
-    town.has("kubectl", 'case "$*" in *"get nodes"*) echo node/x-control-plane ;; esac')
+    town.has_kubectl('case "$*" in *"get nodes"*) echo node/x-control-plane ;; esac')
     up = town.start()
     os.kill(up.pid, signal.SIGTERM)
     out, _ = up.communicate(timeout=WAIT)
@@ -510,7 +592,7 @@ def test_a_cluster_that_not_all_nodes_have_joined_and_where_nothing_runs_is_made
 def roll(machine: Machine, directory: Path, kubectl: str, code: int = 0) -> tuple[str, list[str]]:
     """What roll.sh prints, and the directories that it applies."""
     applied = directory / "applied"
-    machine.has("kubectl", f"""case "$*" in *"apply -k"*) echo "$*" >> {applied} ;; esac; {kubectl}""")
+    machine.has_kubectl(f"""case "$*" in *"apply -k"*) echo "$*" >> {applied} ;; esac; {kubectl}""")
     for region in ("east", "south", "west"):
         (directory / "out" / region / "topology").mkdir(parents=True, exist_ok=True)
         (directory / "out" / region / "namespace.json").touch()
@@ -556,6 +638,14 @@ def test_a_namespace_with_objects_of_the_user_is_refused_before_anything_is_appl
     said, applied = roll(machine, tmp_path, shop, code=2)
     assert "the namespace west holds objects that PGHC has not made, such as service/shop" in said
     assert applied == []
+
+
+def test_a_kubectl_that_cannot_read_the_manifests_is_refused_before_anything_is_made(machine, tmp_path):
+    old = """case "$1" in kustomize) echo 'Error: json: unknown field "components"' >&2; exit 1 ;; esac; touch used"""
+    said, _ = roll(machine, tmp_path, old, code=2)
+    assert 'nothing was changed: Error: json: unknown field "components"' in said
+    assert "within one minor version" in said
+    assert not (tmp_path / "used").exists()
 
 
 def test_certificates_of_the_user_are_found_without_our_label_and_kept(machine: Machine, tmp_path: Path) -> None:

@@ -1,5 +1,4 @@
-# All pods of a region may connect to each other. The overlays allow what else is needed. kind's own network enforces these policies,
-# and that of cluster/node-image ignores them.
+# All pods of a region may connect to each other. The overlays allow what else is needed.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
