@@ -28,6 +28,34 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: requirements/*.txt
-      - run: bash .ci/run ${{ github.event_name == 'schedule' && 'checks quick exhaustive' || '' }}
+      - run: bash .ci/run ${{ github.event_name == 'schedule' && 'checks quick weekly' || 'checks quick rest' }}
         env:
           PYTHON: python${{ matrix.python }}
+  kind:
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 60 }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests run released lessons
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+          cache: pip
+          cache-dependency-path: requirements/*.txt
+      - run: docker info # without an engine this job fails, and is not skipped
+      - run: sudo sysctl fs.inotify.max_user_instances=512
+      - run: bash .ci/run ${{ github.event_name == 'schedule' && 'weekly_kind' || 'kind' }}
+        env:
+          PYTHON: python3.11
+          PGHC_KIND_LOGS: ${{ runner.temp }}/kind-logs
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: kind-logs-${{ matrix.os }}
+          path: ${{ runner.temp }}/kind-logs
+          retention-days: 14

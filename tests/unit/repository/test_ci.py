@@ -34,7 +34,7 @@ def stand_ins(machine: Machine) -> Machine:
 
 
 def results(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
-    return dict(re.findall(r"^(\w+) +\d+ min \d\d s  (\w+)$", done.stdout, re.MULTILINE))
+    return dict(re.findall(r"^(\w+) +\d+ min \d\d s  (.+)$", done.stdout, re.MULTILINE))
 
 
 @pytest.mark.parametrize(
@@ -49,10 +49,31 @@ def test_a_failed_stage_fails_the_run_and_the_others_still_run(stand_ins: Machin
     assert results(done) == passed | {stage: "FAILED", "all": "FAILED"}
 
 
-def test_without_a_container_engine_the_run_passes(stand_ins: Machine) -> None:
+@pytest.mark.parametrize(
+    ("stages", "skipped", "whole"),
+    [
+        ((), "kind", "passed, but skipped: kind"),
+        (("exhaustive",), "weekly_kind", "passed, but skipped: weekly_kind"),
+        (("kind",), "kind", "skipped"),
+    ],
+)
+def test_without_a_container_engine_the_stage_says_that_it_was_skipped(stand_ins, stages, skipped, whole):
     stand_ins.script("cluster/test.sh", "exit 77")
-    done = stand_ins.run("../.ci/run")
-    assert (done.returncode, results(done)["all"]) == (0, "passed")
+    done = stand_ins.run("../.ci/run", *stages)
+    assert (done.returncode, results(done)[skipped], results(done)["all"]) == (0, "skipped", whole)
+
+
+def test_only_a_stage_on_kubernetes_can_be_skipped(stand_ins):
+    stand_ins.has("make", "exit 77")
+    assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "FAILED", "all": "FAILED"}
+
+
+def test_the_workflow_runs_kind_in_a_job_of_its_own_and_keeps_its_logs():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
+    *_, run, upload = jobs["kind"]["steps"]
+    assert re.findall(r"'(\w*kind)'", run["run"]) == ["weekly_kind", "kind"]
+    assert "kind" not in jobs["test"]["steps"][-1]["run"]
+    assert (upload["if"], upload["with"]["path"]) == ("failure()", run["env"]["PGHC_KIND_LOGS"])
 
 
 def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_ins: Machine) -> None:
