@@ -23,6 +23,15 @@ users_kubectl() { # the first on PATH that is not the link of a cluster, or noth
   done < <(type -ap kubectl || true)
 }
 
+# conda-forge has no kubectl for Linux on Arm, but a node image has one. It is kept only if it runs on this machine
+copy_kubectl() { # copy_kubectl NODE_IMAGE FILE
+  local copy=$work/tmp/kubectl
+  step "taking kubectl from the node image"
+  mkdir -p "${copy%/*}" "${2%/*}"
+  run timeout 600 docker run --rm --network none --entrypoint cat "$1" /usr/bin/kubectl > "$copy" &&
+    chmod +x "$copy" && [ "$(minor_of "$copy")" ] && mv "$copy" "$2"
+}
+
 # Kubernetes supports a kubectl that is at most one minor version older or newer than the cluster
 choose_kubectl() { # choose_kubectl NODE_IMAGE: links it as $kubectl_link
   local wanted chosen minor='' lack="kubectl is not installed" ours=kubectl
@@ -36,7 +45,8 @@ choose_kubectl() { # choose_kubectl NODE_IMAGE: links it as $kubectl_link
   if [ ! "$minor" ] || [ "$minor" -lt $((wanted - 1)) ] || [ "$minor" -gt $((wanted + 1)) ]; then
     [ "$wanted" = $our_minor ] || ours=kubectl-1.$wanted
     chosen=$built/$ours
-    [ -x "$chosen" ] || fetch_program $ours "$lack" "${download[kubectl]}, in version 1.$wanted"
+    [ -x "$chosen" ] || fetch_program $ours "$lack" || copy_kubectl "$1" "$chosen" ||
+      fail "$lack, and ours could not be fetched" "The reason is in the lines above. Or install it: ${download[kubectl]}, in version 1.$wanted"
   fi
   mkdir -p "${kubectl_link%/*}"
   [ "$kubectl_link" -ef "$chosen" ] || ln -sf "$chosen" "$kubectl_link"

@@ -160,14 +160,14 @@ build_node_image() { # build_node_image CODE MESSAGE: of the failed pull. A buil
   node_image=$(cat "$work/built")
 }
 
-fetch_program() { # fetch_program NAME LACK WHERE: WHERE tells the user how else to get it
+fetch_program() { # fetch_program NAME WHY
   step "$2: fetching $1 from conda-forge"
-  run timeout 3600 "$here/node-image/build.sh" --programs "$1" ||
-    fail "$2, and $1 could not be fetched" "The reason is in the lines above. Or install it: $3"
+  run timeout 3600 "$here/node-image/build.sh" --programs "$1"
 }
 
 get_programs() { # get_programs NODE_IMAGE
-  command -v kind >/dev/null || fetch_program kind "kind is not installed" "${download[kind]}"
+  command -v kind >/dev/null || fetch_program kind "kind is not installed" ||
+    fail "kind is not installed, and could not be fetched" "The reason is in the lines above. Or install it: ${download[kind]}"
   choose_kubectl "$1"
 }
 

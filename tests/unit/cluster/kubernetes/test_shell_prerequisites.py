@@ -89,7 +89,7 @@ def test_if_a_program_cannot_be_fetched_it_says_why_and_how_else_to_get_it(
     assert done.returncode == 2
     reason, error, remedy = done.stderr.splitlines()
     assert reason == "the disk is full"
-    assert error == f"error: {missing} is not installed, and {missing} could not be fetched"
+    assert re.fullmatch(f"error: {missing} is not installed, and .*could not be fetched", error)
     assert "install it: https://" in remedy
     assert not fetched(machine)
 
@@ -396,6 +396,17 @@ def test_a_cluster_of_another_version_gets_a_kubectl_of_that_version(machine):
     assert machine.up("--name", "x").returncode == 0
     assert fetches.read_text() == "kubernetes-client=1.31\n"
     assert (machine.cache / "ours-was-used").exists()
+
+
+def test_where_conda_forge_has_no_kubectl_that_of_the_node_image_is_taken(machine):
+    machine.has("docker", f"[ \"$1\" != run ] || cat {machine.checkout}/in-the-image; {ENGINE}")
+    machine.script("in-the-image", "echo Client Version: v1.34.11")
+    machine.has("kind", "exit 0")
+    machine.has_kubectl(version="Client Version: v1.37.0")
+    machine.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
+    reaches_conda_forge(machine, "echo 'No candidates were found' >&2; exit 2")
+    assert machine.up("--name", "x", "--images").returncode == 0
+    assert "v1.34.11" in (machine.cache / "kind/x/bin/kubectl").read_text()
 
 
 def test_the_choice_follows_the_users_kubectl_also_with_the_link_on_the_path(machine):
