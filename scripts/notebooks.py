@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -25,6 +26,8 @@ LIMIT = 600_000  # bytes of a lesson with its figures
 WIDTH = 100  # characters that JupyterLab shows of a line of code beside its file browser
 #: By lesson and the tag of its cell, the figures that are also kept as files.
 PICTURES = {("05-kubernetes", "compare"): ROOT / "docs/pictures/fault-and-repair.png"}
+#: A line of kubectl's own log. It looks like an error of the lesson, and is none.
+KUBECTL_LOG = re.compile(r"\b[EWI]\d{4} \d\d:\d\d:\d\d\.\d+ .*")
 STRIP = ["nbstripout", "--keep-output", "--keep-id", "--keep-count", "--extra-keys",
          "metadata.language_info.version cell.metadata.execution"]  # fmt: skip
 
@@ -75,6 +78,9 @@ def faults(path: Path) -> list[str]:
         found.append(f"it is larger than {LIMIT:,} bytes")
     wide = [line for cell in code for line in cell.source.splitlines() if len(line) > WIDTH]
     found += [f"more than {WIDTH} characters in {line.strip()[:30]!r}" for line in wide]
+    for cell in code:
+        for output in cell.outputs:
+            found += [f"kubectl has logged {line!r}" for line in KUBECTL_LOG.findall(output.get("text", ""))]
     text = path.read_text()
     found += [f"it holds {word!r}" for word in (str(ROOT), str(Path.home()) + "/", "/tmp/") if word in text]  # noqa: S108
     return found

@@ -1,3 +1,4 @@
+# For copies of an earlier lesson 05.
 # Typical wrong answers: comparing the logs with each other (concurrent writes may come in any order); taking only the
 # sender's own writes as causes (that is FIFO order); looking only at the write directly before; ignoring a cause that is
 # not in the log at all; naming the late cause in place of the early write; comparing positions in the logs.

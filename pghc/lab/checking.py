@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, ParamSpec
 
 from pghc.errors import PghcError, raised
 from pghc.lab._endless import Endless, stopping_endless
+from pghc.lab._pods import without_notes
 from pghc.lab._printing import short_output
 from pghc.lab.threads import Stuck
 
@@ -119,7 +120,7 @@ def checker(examine: Callable[P, str]) -> Callable[P, Result]:
 
 def _attempt(examine: Callable[[], str], answers: list[object]) -> Result:
     try:
-        with short_output(), stopping_endless(answers):
+        with short_output(), without_notes(), stopping_endless(answers):
             return Result(True, examine())
     except NotImplementedError:
         return Result(None, UNANSWERED)

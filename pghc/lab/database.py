@@ -35,7 +35,7 @@ from pghc.cluster.connections import Connection
 from pghc.cluster.local.tools import find_psql
 from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError, Unavailable
-from pghc.lab import _contents, tracing
+from pghc.lab import _contents, _pods, tracing
 from pghc.lab.writes import Message
 from pghc.plumbing.connections import closing_on_failure, libpq_options
 from pghc.plumbing.zookeeper import connect as connect_to_zookeeper
@@ -278,6 +278,7 @@ class Database:
                     what = f"your database no longer replicates from {source} to {target}"
                     raise ClusterError(what, "Close it and create a new one.")
                 databases.stop(connection, databases.subscription(source))
+            _pods.show_hold(self._backend, source, target)
             yield
         finally:
             self._holds[source, target] -= 1

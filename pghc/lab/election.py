@@ -14,6 +14,7 @@ from typing import NamedTuple
 from kazoo.exceptions import ConnectionClosedError, ConnectionLoss, SessionExpiredError
 
 from pghc.cluster import Backend, CanKill
+from pghc.core import MaybeCommitted, NotCommitted
 from pghc.errors import Unavailable
 from pghc.faults.injection import Faults
 from pghc.lab.threads import in_thread
@@ -88,8 +89,8 @@ def observe(
                 number = take(region)
             except ConnectionClosedError:  # a kind of SessionExpiredError, but this client never connects again
                 raise
-            except (ConnectionLoss, SessionExpiredError):  # the number may be taken, but no client knows it
-                continue
+            except (ConnectionLoss, SessionExpiredError, NotCommitted, MaybeCommitted):
+                continue  # the number may be taken, but no client knows it
             seen.given.append(Given(region, now(), number))
 
     def follow_leader() -> None:

@@ -31,7 +31,7 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.errors import PghcError
 from pghc.faults.injection import Faults
-from pghc.lab import election, losses, timeline
+from pghc.lab import _pods, _progress, election, losses, timeline
 from pghc.lab._extras import current_shell, needs_lab
 from pghc.lab._short_errors import shorten_errors
 from pghc.lab.database import Database
@@ -80,9 +80,12 @@ class Lab:
         if isinstance(cluster, Embedded):
             cluster = Embedded(cluster.directory, owner=True)
         if not cluster.status().healthy:
-            with _line("starting the cluster") as tell:
-                cluster.up(lambda step: tell(f"starting the cluster: {step}"))
+            with _progress.line("starting the cluster") as tell:
+                with _progress.with_clock(tell, "starting the cluster") as progress:
+                    cluster.up(progress)
                 tell(f"the cluster runs: {', '.join(cluster.topology.names)}")
+        if _pods.shows_pods(cluster):
+            _pods.show_cluster(cluster.status())
         return cls(cluster, owner=isinstance(cluster, Embedded) and cluster.owned)
 
     def close(self) -> None:
@@ -92,9 +95,10 @@ class Lab:
 
     def reset(self) -> None:
         """Start over: repair all servers and links, begin an empty chain, and drop this program's own databases."""
-        with _line("preparing the cluster: beginning an empty chain") as tell:
-            if isinstance(self.backend, Kind) and self.backend._is_in_maintenance():
-                self.backend.up(lambda step: tell(f"preparing the cluster: {step}"))
+        with _progress.line("preparing the cluster: beginning an empty chain") as tell:
+            if isinstance(self.backend, Kind) and self.backend._needs_up():
+                with _progress.with_clock(tell, "preparing the cluster") as progress:
+                    self.backend.up(progress)
             self.begin_chain()
             tell("preparing the cluster: checking ZooKeeper's leader")
             election.restore_leader(self.backend)
@@ -107,7 +111,7 @@ class Lab:
     @property
     def faults(self) -> Faults:
         """Faults as context managers: ``with lab.faults.cut("us-east", "ap-south"): ...``."""
-        return Faults(self.backend)
+        return _pods.PodFaults(self.backend) if _pods.shows_pods(self.backend) else Faults(self.backend)
 
     @property
     @needs_lab("lab.plot")
@@ -254,7 +258,7 @@ class Lab:
     @property
     def replacing(self) -> CanReplace:
         """Loses and replaces servers. Raises `BadInput` if the backend cannot."""
-        return replacing(self.backend)
+        return _pods.PodLosses(self.backend) if _pods.shows_pods(self.backend) else replacing(self.backend)
 
     def restore(self) -> None:
         """Replace lost servers, and make each region's original primary its primary again. Idempotent.
@@ -330,7 +334,7 @@ class Lab:
     def run(self, writer: str, *, clients: int = 2, seconds: float = 3.0, **options: Any) -> Run:
         """Let clients in all regions append at the same time; see `pghc.workload.runs.run` for ``options``."""
         name = short_name(writer)
-        with _line(f"{name}: starting {clients} clients per region") as tell:
+        with _progress.line(f"{name}: starting {clients} clients per region") as tell:
 
             def report(elapsed: float, acknowledged: int, failed: int) -> None:
                 tell(f"{name}: {acknowledged} appends after {elapsed:.1f} of {seconds:g} s, {failed} failed")
@@ -396,23 +400,3 @@ def _opened(names: list[str], views: list[View]) -> Iterator[dict[tuple[str, str
         finally:
             wait(opening)  # if one has failed, others may still be opening
             list(pool.map(lambda writer: writer.close(), opened.values()))
-
-
-@contextmanager
-def _line(text: str) -> Iterator[Any]:
-    """A line of progress in a notebook; nothing elsewhere."""
-    if current_shell() is None:
-        yield lambda _: None
-        return
-    from IPython.display import Pretty, display
-
-    handle = display(Pretty(text), display_id=True)
-    shown = text
-
-    def tell(now: str) -> None:
-        nonlocal shown
-        if handle and now != shown:
-            shown = now
-            handle.update(Pretty(now))
-
-    yield tell

@@ -36,7 +36,7 @@ MEANINGS = {
     ("slow", "naive"): ("the delay does not slow its appends", EVERYWHERE),
     ("slow", "numbered"): ("does not wait for them", EVERYWHERE),
     ("slow", "locked"): ("needs an entry from across this link waits longer", "succeeded in"),
-    ("slow", "causal"): ("600 ms one way instead of 95. A causal writer that needs an entry", "succeeded in"),
+    ("slow", "causal"): ("600 ms one way instead of 95. A writer that needs an entry", "succeeded in"),
     ("slow", "broadcast"): ("sends no rows between regions", EVERYWHERE),
     ("cut", "naive"): ("asks no other region, so it does not notice", EVERYWHERE),
     ("cut", "numbered"): ("its region has gaps until the link opens", EVERYWHERE),

@@ -49,6 +49,13 @@ def in_kernel(notebook: Path, directory: Path, backend: Backend) -> Iterator[Tes
     unfork(backend)
 
 
+def _text_of(cell: Any) -> str:
+    texts = []
+    for output in cell.outputs:
+        texts += [output["text"]] if output.output_type == "stream" else [output.data.get("text/plain", "")]
+    return "\n".join(texts).replace("\r", "")  # a shell command writes to a terminal
+
+
 class Lesson:
     """A lesson that has been run."""
 
@@ -58,10 +65,13 @@ class Lesson:
 
     def shows(self, tag: str) -> str:
         """What the cell with this tag printed and showed, as text; for a figure that is its text alternative."""
-        texts = []
-        for output in self._cell(tag).outputs:
-            texts += [output["text"]] if output.output_type == "stream" else [output.data.get("text/plain", "")]
-        return "\n".join(texts).replace("\r", "")  # a shell command writes to a terminal
+        return _text_of(self._cell(tag))
+
+    def output_of(self, code: str) -> str:
+        """What a new cell with this code prints and shows."""
+        self._client.cells.append(new_code_cell(code))
+        self._client.execute_cell(len(self._client.cells) - 1)
+        return _text_of(self._client.cells.pop())
 
     def source(self, tag: str) -> str:
         """The code of the cell with this tag."""

@@ -1,5 +1,6 @@
-"""The run of the lesson on Kubernetes shows what its text says."""
+"""The run of the lesson on Kubernetes shows what its text says, and a notebook there shows its pods."""
 
+import json
 import re
 
 import pytest
@@ -8,6 +9,8 @@ from testbook import testbook
 from tests.helpers.lessons_run import Lesson, path_of
 
 LESSON = "05-kubernetes"
+REGIONS = ("us-east", "eu-west", "ap-south")
+TALK = ["Seen my cat?", "On our roof.", "Is she safe?", "She is asleep."]
 
 
 @pytest.fixture(scope="module")
@@ -21,54 +24,104 @@ def shown(running_kind, tmp_path_factory):
             running_kind.up()
 
 
-def test_kubectl_shows_the_regions_their_pods_and_a_volume(shown):
-    for region in ("us-east", "eu-west", "ap-south"):
+def carols_table(shown, tag):
+    return re.findall(r"\) \| (.*?) +\|", shown.shows(tag))
+
+
+def test_the_first_cell_says_where_the_cluster_runs(shown, running_kind):
+    assert f"pods in the kind cluster {running_kind.cluster}" in shown.shows("setup")
+    for region in REGIONS:
+        assert re.search(rf"{region} +primary-0, replica-1, replica-2, zookeeper-0, api-", shown.shows("setup"))
         assert re.search(rf"Ready .* {region}$", shown.shows("nodes"), re.MULTILINE)
-    assert re.search(r"^primary-0 +1/1 +Running", shown.shows("pods"), re.MULTILINE)
-    assert re.search(r"data-primary-0 +Bound", shown.shows("volume"))
+
+
+def test_the_statefulset_shows_all_that_the_prediction_needs(shown):
+    for line in ("replicas: 1", "template:", "nodeSelector:", "region: ap-south", "volumeClaimTemplates:"):
+        assert line in shown.shows("statefulset")
+    assert "It was: it makes a pod that has to wait" in shown.shows("pending")
 
 
 def test_a_replaced_pod_gets_all_comments_but_breaks_causal_order(shown):
-    assert re.search(r"^ap-south +primary-0 +0/1 +Pending", shown.shows("pending"), re.MULTILINE)
-    assert "(4 rows)" in shown.shows("violation")
-    assert "It was: all comments, in another order" in shown.shows("violation")
-    assert shown.value("list(too_early(plain_logs))") == ["ap-south"]
+    assert carols_table(shown, "back") == TALK[1::2]
+    assert carols_table(shown, "violation") == TALK[1::2] + TALK[0::2]
+
+
+def test_both_runs_have_the_same_fault(shown):
+    fault = "ALTER SUBSCRIPTION\n.*cordoned\n.*primary-0.* deleted"
+    assert re.search(fault, shown.shows("away"), re.DOTALL)
+    assert shown.shows("away").split() == shown.shows("ordered-away").split()[-len(shown.shows("away").split()) :]
+    assert shown.shows("talk").split() == shown.shows("ordered-talk").split()
 
 
 def test_the_student_sees_the_numbers_the_wait_and_the_delivery(shown):
     assert re.findall(r"taken by (\S+)", shown.shows("zookeeper")) == ["us-east", "eu-west"] * 2
     assert "entry 2 waits for entry 1" in shown.shows("wait")
     assert "(0 rows)" in shown.shows("wait")
-    assert re.findall(r"\) \| (.*?) +\|", shown.shows("delivery")) == shown.value("[body for body, _ in TALK]")
+    assert carols_table(shown, "compare") == TALK
 
 
-def test_the_two_tables_and_the_figure_show_the_fault_beside_its_repair(shown):
-    said = shown.shows("compare") + shown.shows("tables")
-    assert len(re.findall(r"<- too early +\|", said)) == said.count("<- too early") == 1
-    assert re.search("Plain replication: “.*” is delivered before its cause", said)
-    assert "Total-order broadcast: each write is delivered after its causes" in said
+def test_the_figure_shows_the_fault_beside_its_repair(shown):
+    assert "Plain replication: “On our roof.” is delivered before its cause" in shown.shows("compare")
+    assert "Total-order broadcast: each write is delivered after its causes" in shown.shows("compare")
     assert shown.has_figure("compare")
 
 
-def test_a_missing_pod_that_holds_a_number_stops_ordered_writes_until_it_is_back(shown):
-    assert "It was: a number, but no commit" in shown.shows("number")
-    assert "us-east writes entry 2" in shown.shows("number-back")
-
-
-def test_concurrent_writers_fork_the_chain_unless_they_wait(shown):
+def test_concurrent_writers_fork_the_chain(shown):
     assert shown.value("naive.verdict.anomalies[0].kind") == "fork"
     assert len(set(re.findall(r"has \d+ \| .*", shown.shows("broken")))) > 1
-    assert shown.value("causal.verdict.valid") is True
 
 
-def test_a_replica_has_the_entry_of_the_api_pod_and_its_hash_is_right(shown):
-    assert f"{shown.value('entry')['hash']} | t" in shown.shows("replica")
-    assert "| f\n" not in shown.shows("replica")
+def test_the_package_keeps_one_chain_while_the_other_pods_elect_a_leader(shown):
+    old_leader, said = shown.value("leader"), shown.shows("leader")
+    assert f"'{old_leader}': 'away'" in said
+    [new_leader] = re.findall(r"'([\w-]+)': 'leader'", said)
+    assert "It was: the writes pause, then continue" in said
+    assert re.search(r"Valid: every link holds from entry 1 to \d+, and 3 servers agree", said)
+    parts = dict(re.findall(r"^(\S+) +(LEADING|FOLLOWING)", shown.shows("election"), re.MULTILINE))
+    assert parts == dict.fromkeys(REGIONS, "FOLLOWING") | {new_leader: "LEADING"}
 
 
-@pytest.mark.parametrize("step", ["talk", "wait", "number"])
+def test_every_acknowledged_comment_is_in_every_region(shown):
+    acknowledged = {f"Comment {number}" for number in shown.value("[given.number for given in seen.given]")}
+    shown.run("db.settle()")
+    for region in REGIONS:
+        assert acknowledged <= set(shown.value(f"[body for body, _ in db['{region}'].execute('table comment')]"))
+
+
+def test_a_replica_confirms_the_hashes_and_an_api_pod_appends(shown):
+    assert shown.shows("replica").count("| t\n") == 5
+    assert shown.value("entry")["node_id"] == "us-east-primary"
+
+
+def test_no_output_has_a_line_of_kubectls_own_log(shown):
+    assert not re.findall(r"[EW]\d{4} \d\d:\d\d:\d\d.*", shown.everything())
+
+
+@pytest.mark.parametrize("step", ["talk", "ordered-talk", "wait"])
 def test_a_step_out_of_turn_says_where_to_begin_and_shows_no_result(shown, step):
     assert re.search("AssertionError.*Begin .* again", shown.error_of(shown.source(step))[-1])
+
+
+@pytest.mark.parametrize(
+    ("fault", "hits", "evidence"),
+    [
+        ('lab.faults.slow("us-east", "ap-south", 500)', "gateway pods .* from us-east to ap-south", '"delay_ms": 500'),
+        ('lab.faults.pause("eu-west-replica-2")', "the pod replica-2 of eu-west", "replica-2 "),
+        ('db.hold("us-east", "eu-west")', "the pod primary-0 of eu-west", "own_from_us_east"),
+    ],
+    ids=["link", "server", "subscription"],
+)
+def test_a_fault_names_its_pod_once_per_cell_and_the_command_shows_it(shown, fault, hits, evidence):
+    said = shown.output_of(f"for _ in range(2):\n    with {fault}:\n        pass")
+    assert len(re.findall(hits, said)) == 1
+    [command] = re.findall(r"!kubectl .*", said)
+    assert evidence in shown.output_of(command)
+
+
+def test_the_lessons_kubectl_fits_the_cluster(shown):
+    versions = json.loads(shown.output_of("!kubectl version -o json | cat").replace("\n", ""))
+    client, server = (int(versions[side]["minor"].rstrip("+")) for side in ("clientVersion", "serverVersion"))
+    assert abs(client - server) <= 1
 
 
 def test_the_first_cell_ends_a_maintenance_even_if_all_servers_answer(shown, running_kind):
@@ -79,9 +132,10 @@ def test_the_first_cell_ends_a_maintenance_even_if_all_servers_answer(shown, run
 
 @pytest.mark.exhaustive
 def test_a_student_can_stop_while_the_pod_is_away_and_run_each_step_twice(shown):
-    for step in ("ordered", "ordered-away", "ordered-talk", "setup"):
+    for step in ("ordered-away", "ordered-talk", "setup"):
         shown.rerun(step)
-    for step in ("ordered", "ordered-away", "ordered-talk", "ordered-back", "delivery"):
+    for step in ("ordered-away", "ordered-talk", "wait", "compare", "roles", "leader", "election", "replica"):
         shown.rerun(step)
         shown.rerun(step)
-    assert shown.value("[body for _, body in ordered_logs['ap-south']]") == shown.value("[body for body, _ in TALK]")
+    assert carols_table(shown, "compare") == TALK
+    test_the_package_keeps_one_chain_while_the_other_pods_elect_a_leader(shown)

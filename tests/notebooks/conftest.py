@@ -15,23 +15,21 @@ from tests.helpers.lessons_run import Lesson, in_kernel, path_of
 #: For a lesson and the first test of it.
 LESSON_SECONDS = 900
 
-#: Lessons that also run on Kubernetes, besides the one about it (tests/kind/test_lessons.py).
-ON_KIND = {"01-causality", "02-chain", "03-consensus", "04-total-order"}
-#: The one whose faults depend most on the backend. The others run there with the exhaustive tests.
+#: Every lesson also runs on Kubernetes, with the exhaustive tests. This one, whose faults depend most on the backend,
+#: does so in each run of CI, beside the lesson about Kubernetes (tests/kind/test_lessons.py).
 ON_KIND_IN_CI = "03-consensus"
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    if "lesson" in metafunc.fixturenames:
-        is_long = any(mark.name in ("slow", "exhaustive") for mark in metafunc.definition.iter_markers())
-        also_on_kind = metafunc.module.LESSON in ON_KIND and not is_long
-        marks = (
-            [pytest.mark.kind]
-            if metafunc.module.LESSON == ON_KIND_IN_CI
-            else [pytest.mark.kind, pytest.mark.exhaustive]
-        )
-        on_kind = [pytest.param("kind", marks=marks)] if also_on_kind else []
-        metafunc.parametrize("lesson", ["embedded", *on_kind], indirect=True, scope="module")
+    if "lesson" not in metafunc.fixturenames:
+        return
+    places = [pytest.param("embedded")]
+    if not metafunc.definition.get_closest_marker("exhaustive"):  # those repeat a lesson's cells
+        marks = [pytest.mark.kind]
+        if metafunc.module.LESSON != ON_KIND_IN_CI:
+            marks.append(pytest.mark.exhaustive)
+        places.append(pytest.param("kind", marks=marks))
+    metafunc.parametrize("lesson", places, indirect=True, scope="module")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -1,6 +1,11 @@
 """The run of lesson 04 shows what its text says."""
 
+import re
+
+import nbformat
 import pytest
+
+from tests.helpers.lessons_run import path_of
 
 LESSON = "04-total-order"
 
@@ -11,20 +16,53 @@ def test_a_number_alone_breaks_links_and_the_wait_mends_them(lesson):
     assert lesson.value("ordered.verdict.valid") is True
 
 
+def pages(shown):
+    return re.findall(r"Carol sees (.*)", shown)
+
+
 def test_the_answer_comes_first_until_the_regions_deliver_in_order(lesson):
     assert "It was: answer" in lesson.shows("undelivered")
-    assert "Carol sees: nothing. Afterwards: question and answer." in lesson.shows("delivered")
-    assert "Every region saw the writes in the same order" in lesson.shows("delivered")
-    assert "because ap-south held back the write “answer”" in lesson.shows("delivered")
-    assert "held back" not in lesson.shows("undelivered")
+    assert pages(lesson.shows("undelivered")) == ["answer", "question and answer"]
+    assert pages(lesson.shows("delivered")) in (["question and answer"], ["question", "question and answer"])
+
+
+def test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson):
+    before, after = lesson.shows("package").split("After:")
+    assert pages(before) == ["answer", "question and answer"]
+    assert pages(after) in (["question and answer"], ["question", "question and answer"])
+    assert "Valid: every link holds from entry 1 to 2, and 2 servers agree up to entry 2" in after
+    assert "Plain replication: “answer” is delivered before its cause" in after
+    assert "pghc.core: each write is delivered after its causes" in after
+    assert lesson.has_figure("package")
+
+
+def test_the_conversation_has_the_fault_and_the_comments_of_lesson_01(lesson):
+    first_lesson = "\n".join(cell.source for cell in nbformat.read(path_of("01-causality"), as_version=4).cells)
+    parts = re.findall(r"lab\.faults\.slow\(.*?\)|\[\"(?:question|answer)\".*?\]|db\[.*?\]", lesson.source("converse"))
+    assert len(parts) > 5
+    assert [part for part in parts if part not in first_lesson] == []
+
+
+def test_verify_names_the_changed_row(lesson):
+    assert "Invalid: entry 2 on " in lesson.shows("change")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("change", ["update comment set body = 'Bye!'", "delete from chain where zk_id = 3"])
+def test_verify_misses_what_the_text_says(lesson, change):
+    code = re.sub(r"CHANGE = .*", f'CHANGE = "{change}"', lesson.source("change"))
+    lesson.run(code.replace("print(", "verdict = ("))
+    assert lesson.value("verdict.valid") is True
 
 
 @pytest.mark.exhaustive
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
-    lesson.repeat("numbered", "too-early", "ordered", "undelivered", "delivered")
+    lesson.repeat("numbered", "too-early", "ordered", "undelivered", "delivered", "package", "change")
     assert "wrote entry" in lesson.shows("too-early")
     test_a_number_alone_breaks_links_and_the_wait_mends_them(lesson)
     test_the_answer_comes_first_until_the_regions_deliver_in_order(lesson)
+    test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson)
+    test_verify_names_the_changed_row(lesson)
 
 
 FROM_THE_FILE = """

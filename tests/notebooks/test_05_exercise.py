@@ -1,52 +1,61 @@
-"""The exercise of lesson 05, which needs no cluster. tests/kind runs the lesson."""
+"""The exercise of lesson 05, whose check needs no Kubernetes. tests/kind runs the lesson."""
 
 import pytest
 
-from pghc import checks
+from pghc import Lab, checks
 from tests.helpers.lessons_run import NOTEBOOKS
 
-MODEL = (NOTEBOOKS / "solutions/05-early.py").read_text()
-#: Follows happens-before along all paths, as lesson 01 defines it.
-BY_PATHS = """
-def too_early(logs):
-    past = {each: set(log[:i]) for region, log in logs.items() for i, each in enumerate(log) if each[0] == region}
-    for _ in past:
-        past = {write: causes.union(*map(past.get, causes)) for write, causes in past.items()}
-    early = {region: [each for i, each in enumerate(log) if past[each] - {*log[:i]}] for region, log in logs.items()}
-    return {region: writes[0] for region, writes in early.items() if writes}
-"""
-CAUSES = "at_home[: at_home.index(write)]"
+MODEL = (NOTEBOOKS / "solutions/05-write.py").read_text()
+#: Waits inside its transaction, and lets Postgres compute the hash.
+IN_SQL = '''
+import time
+
+def write(connection, number, region, body):
+    entry = """insert into chain select %(n)s, %(r)s::text, md5(%(n)s || %(r)s::text || hash)
+               from (select zk_id, hash from chain union select 0, '') known where zk_id = %(n)s - 1"""
+    with connection.transaction():
+        while not connection.execute(entry, {"n": number, "r": region}).rowcount:
+            time.sleep(0.05)
+        with connection.transaction():
+            connection.execute("insert into comment (region, body) values (%s, %s)", [region, body])
+'''
+WAIT = 'wait_for(connection, "select hash from chain where zk_id = %s", number - 1)'
+LAST = 'wait_for(connection, "select hash from chain where zk_id < %s order by zk_id desc", number)'
+TOGETHER = "with connection.transaction():"
+COMMENT = 'connection.execute("insert into comment values (%s, %s)", [body, region])'
 
 
-def judged(answer):
+def judged(cluster, answer):
     names = {}
     exec(answer, names)  # noqa: S102
-    return checks.early_writes(names["too_early"])
+    return checks.ordered_write(Lab(cluster), names["write"])
 
 
-def test_the_model_solution_and_the_definition_are_green():
-    assert judged(MODEL).passed
-    assert judged(BY_PATHS).passed
+@pytest.mark.parametrize("answer", [MODEL, IN_SQL], ids=["model", "in SQL"])
+def test_the_model_solution_and_another_right_one_are_green(cluster, answer):
+    result = judged(cluster, answer)
+    assert result.passed, result.text
 
 
 @pytest.mark.parametrize(
-    ("part", "instead", "because"),
+    ("answer", "because"),
     [
-        ("logs[write[0]]", "logs['us-east'] + [write]", "concurrent, so causal order allows both"),
-        (CAUSES, f"[each for each in {CAUSES} if each[0] == write[0]]", "from another region than its effect"),
-        (CAUSES, f"{CAUSES}[-1:]", "not only the last write"),
-        ("set(causes) <=", "set(causes) & set(log) <=", "missing from a log altogether"),
-        ("found[region] = write", "found[region] = causes[-1]", "the late cause, not the write that overtook it"),
-        ("found[region] = write", "found[region] = write[1]", "one whole write of the log, as a tuple"),
-        ("found[region] = write", "found[region] = [write]", "one whole write of the log, as a tuple"),
-        ("set(causes) <= set(log[:place])", "len(causes) <= place", "not their number"),
-        ("break", "continue", "the first write"),
-        ("return found", "return list(found)", "Return a dict"),
+        pytest.param(MODEL.replace(WAIT, LAST), "You did not wait for it", id="the last entry"),
+        pytest.param(MODEL.replace(TOGETHER, "if True:"), "separately", id="two transactions"),
+        pytest.param(
+            MODEL.replace(COMMENT, "").replace(TOGETHER, f"{TOGETHER}\n        {COMMENT}"),
+            "the entry must be your first insert",
+            id="the comment first",
+        ),
+        pytest.param(MODEL.replace("[body, region]", "[region, body]"), "lacks the row", id="swapped columns"),
+        pytest.param(MODEL.replace("region, previous)])", "region, '')])"), "but the MD5 of", id="no previous hash"),
+        pytest.param(MODEL.replace("+ 60", "+ 1"), "in place of waiting", id="gives up"),
+        pytest.param(
+            MODEL.replace("number > 1", "True"), "has no predecessor", id="entry 0", marks=pytest.mark.exhaustive
+        ),
     ],
-    ids=["total", "FIFO", "one cause", "only late", "the cause", "a text", "in a list", "counts", "the last", "a list"],
 )
-def test_a_typical_mistake_is_red_for_its_reason(part, instead, because):
-    assert part in MODEL
-    result = judged(MODEL.replace(part, instead))
+def test_a_typical_mistake_is_red_for_its_reason(cluster, answer, because):
+    result = judged(cluster, answer)
     assert result.passed is False
     assert because in result.text

@@ -12,12 +12,13 @@ from pathlib import Path
 import nbformat
 import pytest
 
+from notebooks import faults
 from tests.helpers.lessons_run import NOTEBOOKS
 
 LESSONS = sorted(NOTEBOOKS.glob("[0-9]-*/*.ipynb"))
 START = NOTEBOOKS / "README.md"
 #: The solutions of exercises that only the released versions of a lesson have.
-REPLACED = {NOTEBOOKS / f"solutions/{name}.py" for name in ("05-common", "06-anomaly")}
+REPLACED = {NOTEBOOKS / f"solutions/{name}.py" for name in ("05-common", "05-early", "06-anomaly")}
 each_lesson = pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
 
 
@@ -70,6 +71,15 @@ def test_outputs_are_fresh_complete_and_name_no_path_of_a_machine() -> None:
     script = Path(__file__).parents[2] / "scripts" / "notebooks.py"
     done = subprocess.run([sys.executable, script, "--check"], capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_line_of_kubectls_own_log_is_refused_in_a_kept_output(tmp_path):
+    notebook = nbformat.read(LESSONS[0], as_version=4)
+    noise = "E1229 18:36:25.318306   20924 websocket.go:296] Unknown stream id 1, discarding message"
+    notebook.cells[1].outputs.append(nbformat.v4.new_output("stream", name="stdout", text=f"{noise}\r\n"))
+    nbformat.write(notebook, tmp_path / "noisy.ipynb")
+    [fault] = faults(tmp_path / "noisy.ipynb")
+    assert fault.startswith("kubectl has logged 'E1229")
 
 
 @each_lesson

@@ -7,6 +7,7 @@ from pghc.lab._raft.servers import raft_servers
 from pghc.lab.checks._causal_order import causal_delivery
 from pghc.lab.checks._early_writes import early_writes
 from pghc.lab.checks._least_order import least_order, unordered_like
+from pghc.lab.checks._ordered_write import ordered_write
 from pghc.lab.checks._raft import raft_commit, raft_receive, raft_search, raft_vote
 from pghc.lab.checks._simulation import raft_simulation
 from pghc.lab.checks.capstone import independent_writer
@@ -39,6 +40,7 @@ __all__ = [
     "may_continue",
     "may_deliver",
     "numbered_append",
+    "ordered_write",
     "paxos_choice",
     "raft_commit",
     "raft_receive",

@@ -1,4 +1,4 @@
-"""The check of lesson 05: the reader finds causality violations in the order in which regions delivered writes."""
+"""The check of an earlier lesson 05: the reader finds causality violations in the regions' orders of delivery."""
 
 from __future__ import annotations
 

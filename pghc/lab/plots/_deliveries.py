@@ -36,7 +36,7 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
     keys = [*wait_keys(), (Line2D([], [], marker="o", color=RED, linestyle="none"), "delivered before its cause")]
     keys.append((Line2D([], [], color=GREY, linestyle=":"), "cause"))
     legend_below(plot, handles=[mark for mark, _ in keys], labels=[text for _, text in keys], ncols=len(keys))
-    return plot.state(f"The order of delivery in {reader}", " ".join(findings))
+    return plot.state(f"The order of delivery in {reader}", "\n".join(findings))
 
 
 class _Run:

@@ -51,12 +51,12 @@ export const WRITERS = new Map(
       headline: "Each writer takes a number and waits for its turn",
       method:
         "A causal writer gets its number from ZooKeeper. It then waits until every earlier entry has reached its own region, so it always hashes the right one.",
-      slow: "A causal writer that needs an entry from across this link waits longer. If that takes too long, it computes the entry from ZooKeeper's log.",
-      cut: "A causal writer that misses an entry waits briefly, then computes it from ZooKeeper's log. So entries still appear in each region that reaches ZooKeeper's majority.",
+      slow: "A writer that needs an entry from across this link waits longer. If that takes too long, it computes the entry from ZooKeeper's log.",
+      cut: "A writer that misses an entry waits briefly, then computes it from ZooKeeper's log. So entries still appear in each region that reaches ZooKeeper's majority.",
       quorum:
         "A causal writer needs a number from ZooKeeper for each append. Only appends that already have one can still finish.",
       primary:
-        "If one of its entries has a number but no row, causal writers in other regions compute the row from ZooKeeper's log.",
+        "If one of its entries has a number but no row, writers in other regions compute the row from ZooKeeper's log.",
       lost: KEPT_BY_THE_LOG,
       repair: "Afterwards, a region that is behind catches up by replication or from ZooKeeper's log.",
       next: "broadcast",
