@@ -15,7 +15,7 @@ minor_of() { # minor_of KUBECTL: its minor version, or nothing. Some wrappers wo
 users_kubectl() { # the first on PATH that is not the link of a cluster, or nothing
   local found
   while read -r found; do
-    [[ $found == /* ]] || found=$PWD/$found
+    [[ $found == /* ]] || found=$(pwd)/$found
     if [[ $found != "$PGHC_CACHE"/kind/* && $found != "$built"/* ]]; then
       echo "$found"
       return
@@ -45,7 +45,7 @@ choose_kubectl() { # choose_kubectl NODE_IMAGE: links it as $kubectl_link
   if [ ! "$minor" ] || [ "$minor" -lt $((wanted - 1)) ] || [ "$minor" -gt $((wanted + 1)) ]; then
     [ "$wanted" = $our_minor ] || ours=kubectl-1.$wanted
     chosen=$built/$ours
-    [ -x "$chosen" ] || fetch_program $ours "$lack" || copy_kubectl "$1" "$chosen" ||
+    [ -x "$chosen" ] || fetch_program "$ours" "$lack" || copy_kubectl "$1" "$chosen" ||
       fail "$lack, and ours could not be fetched" "The reason is in the lines above. Or install it: ${download[kubectl]}, in version 1.$wanted"
   fi
   mkdir -p "${kubectl_link%/*}"
