@@ -38,7 +38,7 @@ def test_the_first_cell_says_where_the_cluster_runs(shown, running_kind):
 def test_the_statefulset_shows_all_that_the_prediction_needs(shown):
     for line in ("replicas: 1", "template:", "nodeSelector:", "region: ap-south", "volumeClaimTemplates:"):
         assert line in shown.shows("statefulset")
-    assert "It was: it makes a pod that has to wait" in shown.shows("pending")
+    assert "It was: a new pod waits" in shown.shows("pending")
 
 
 def test_a_replaced_pod_gets_all_comments_but_breaks_causal_order(shown):
@@ -77,7 +77,7 @@ def test_the_package_keeps_one_chain_while_the_other_pods_elect_a_leader(shown):
     [new_leader] = re.findall(r"'([\w-]+)': 'leader'", said)
     assert "It was: the writes pause, then continue" in said
     assert re.search(r"Valid: every link holds from entry 1 to \d+, and 3 servers agree", said)
-    parts = dict(re.findall(r"^(\S+) +(LEADING|FOLLOWING)", shown.shows("election"), re.MULTILINE))
+    parts = dict(re.findall(r"^(\S+) +LOOKING, then (LEADING|FOLLOWING)", shown.shows("election"), re.MULTILINE))
     assert parts == dict.fromkeys(REGIONS, "FOLLOWING") | {new_leader: "LEADING"}
 
 

@@ -23,6 +23,7 @@ WAIT = 'wait_for(connection, "select hash from chain where zk_id = %s", number -
 LAST = 'wait_for(connection, "select hash from chain where zk_id < %s order by zk_id desc", number)'
 TOGETHER = "with connection.transaction():"
 COMMENT = 'connection.execute("insert into comment values (%s, %s)", [body, region])'
+GOES_ON = MODEL.replace("+ 60", "+ 3").replace('raise TimeoutError(f"{value!r} has not arrived")', 'return ""')
 
 
 def judged(cluster, answer):
@@ -40,7 +41,9 @@ def test_the_model_solution_and_another_right_one_are_green(cluster, answer):
 @pytest.mark.parametrize(
     ("answer", "because"),
     [
-        pytest.param(MODEL.replace(WAIT, LAST), "You did not wait for it", id="the last entry"),
+        pytest.param(MODEL.replace(WAIT, LAST), "You wrote without it", id="the last entry"),
+        pytest.param(MODEL.replace(WAIT, f"time.sleep(7) or {LAST}"), "You wrote without it", id="a fixed pause"),
+        pytest.param(GOES_ON, "never write after a time-out", id="goes on"),
         pytest.param(MODEL.replace(TOGETHER, "if True:"), "separately", id="two transactions"),
         pytest.param(
             MODEL.replace(COMMENT, "").replace(TOGETHER, f"{TOGETHER}\n        {COMMENT}"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from concurrent.futures import wait
 from functools import partial
@@ -10,7 +11,6 @@ from pghc.chain import ROOT, Row, extend
 from pghc.cluster.connections import Connection
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, _mistake
-from pghc.lab.checks.order import LATE_SECONDS
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 from pghc.lab.race import chain_of
@@ -31,6 +31,8 @@ TABLES = """
 """
 #: The time for a write that has nothing to wait for.
 PROMPT_SECONDS = 10.0
+#: A late entry takes at least this long. An answer that gives up even later, and then writes, is not noticed.
+LATE_SECONDS = 6.0
 
 
 @checker
@@ -41,10 +43,12 @@ def ordered_write(lab: Lab, answer: Write) -> str:
     with lab.database(f"{CHAIN}; {TABLES}") as db:
         _write_at_once(db, answer, first, ROOT)
         db.settle()
+        began = time.monotonic()
         _write_at_once(db, answer, second, first.hash)
+        delay = LATE_SECONDS + time.monotonic() - began  # longer than any fixed pause of the answer
         db.settle()
-        _write_after(db, answer, last, late)
-    return "You wait for the preceding entry, and your entry and its comment commit together."
+        _write_after(db, answer, last, late, delay)
+    return f"You waited for an entry that came {delay:.0f} s late, and your entry and its comment commit together."
 
 
 def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> None:
@@ -57,15 +61,15 @@ def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> No
     _examine(db, entry, previous)
 
 
-def _write_after(db: Database, answer: Write, entry: Row, late: Row) -> None:
-    """Let the answer write ``entry``, while its predecessor arrives ``late``."""
+def _write_after(db: Database, answer: Write, entry: Row, late: Row, delay: float) -> None:
+    """Let the answer write ``entry``, while its predecessor ``late`` is sent only after ``delay`` seconds."""
     writing = in_thread(_call(db, answer, entry))
     what = f"You had the number {entry.zk_id}, and entry {late.zk_id} was still on its way"
-    has_ended = wait([writing], timeout=LATE_SECONDS).done
+    has_ended = wait([writing], timeout=delay).done
     if has_ended and writing.exception():
         raise Wrong(f"{what}. You raised {writing.exception()!r} in place of waiting for it.")
     if has_ended or _inserts(db, entry):
-        raise Wrong(f"{what}. You did not wait for it. Your hash needs the hash of exactly that entry.")
+        raise Wrong(f"{what}. You wrote without it. Wait for exactly that entry, and never write after a time-out.")
     db[late.node_id].execute("insert into chain values (%s, %s, %s)", late)
     if not wait([writing], timeout=ANSWER_SECONDS).done:
         raise Wrong(f"{what}. {ANSWER_SECONDS:g} s after it was sent, you still waited.")
