@@ -29,6 +29,14 @@ c.ExecutePreprocessor.timeout = 300  # seconds per cell
 # alice_02-chain.ipynb; a name may have an underscore
 c.FileNameCollectorPlugin.named_regexp = r".*/(?P<student_id>[^/]+)_(?P<file_id>[0-9][0-9]-[^/.]+)"
 """
+#: The rest of the configuration. A course that a released version has made lacks it.
+GRADING = """\
+# Only a check's verdict decides its point, and no warning on standard error
+c.IgnorePattern.enabled = True
+c.IgnorePattern.pattern = "."
+# A copied or damaged cell does not stop the grading
+c.Autograde.sanitize_preprocessors.prepend(["pghc.cli._grading.RestoreMetadata"])
+"""
 
 
 def source(lesson: Path) -> nbformat.NotebookNode:
@@ -95,8 +103,10 @@ def main() -> int:
     course = Path(sys.argv[1])
     course.mkdir(parents=True, exist_ok=True)
     configuration = course / "nbgrader_config.py"
-    if not configuration.exists():
-        configuration.write_text(CONFIGURATION)
+    if not configuration.exists() or configuration.read_text() == CONFIGURATION:  # that of a released version
+        configuration.write_text(CONFIGURATION + GRADING)
+    elif "RestoreMetadata" not in configuration.read_text():
+        sys.stdout.write(f"You have changed {configuration}, so it was kept. Add these lines to it:\n\n{GRADING}\n")
     made = 0
     for lesson in sorted(LESSONS.glob("[0-9]-*/*.ipynb")):
         assignment = course / "source" / lesson.stem / lesson.name

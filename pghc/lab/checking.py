@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import html
 import inspect
-import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -17,7 +16,7 @@ from typing import TYPE_CHECKING, ParamSpec
 from pghc.errors import PghcError, raised
 from pghc.lab._endless import Endless, stopping_endless
 from pghc.lab._pods import without_notes
-from pghc.lab._printing import short_output
+from pghc.lab._printing import is_graded, short_output
 from pghc.lab.threads import Stuck
 
 if TYPE_CHECKING:  # most checks draw nothing, and matplotlib takes a second to import
@@ -111,7 +110,7 @@ def checker(examine: Callable[P, str]) -> Callable[P, Result]:
             result = Result(None, UNANSWERED)
         else:
             result = _attempt(lambda: examine(*args, **kwargs), [*args, *kwargs.values()])
-        if not result and os.environ.get("NBGRADER_EXECUTION") in ("autograde", "validate"):
+        if not result and is_graded():
             raise AssertionError(result.text)
         return result
 

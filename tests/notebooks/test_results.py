@@ -91,6 +91,17 @@ def test_a_check_shows_only_the_beginning_of_what_an_answer_prints(capsys, line,
     assert len(shown.splitlines()) < 25
 
 
+def test_under_nbgrader_a_green_check_writes_nothing_on_standard_error(capsys, monkeypatch):
+    def warning(groups, total):
+        print("careful", file=sys.stderr)
+        return majority(groups, total)
+
+    monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
+    assert checks.may_continue(warning)
+    shown = capsys.readouterr()
+    assert (shown.out.startswith("careful"), shown.err) == (True, "")
+
+
 def test_a_search_takes_a_numpy_number_and_cuts_what_its_rule_prints(capsys):
     def on_a_quorum(log, term, copies):
         print(log)

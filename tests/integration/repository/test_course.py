@@ -54,13 +54,22 @@ def course(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return place
 
 
-def nbgrader(course: Path, cluster: Embedded, *words: str) -> None:
+def nbgrader(course: Path, cluster: Embedded, *words: str, code: int = 0) -> str:
     environment = {**os.environ, "PGHC_DIR": str(cluster.directory), "PGHC_BACKEND": "embedded"}
     environment["PATH"] = f"{ROOT}/.venv-course/bin:{environment['PATH']}"
     command = [ROOT / ".venv-course/bin/nbgrader", *words]
     done = subprocess.run(command, cwd=course, env=environment, capture_output=True, text=True, check=False)
     assert "may treat as error" not in done.stderr
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stderr
+
+
+def scores(course: Path, cluster: Embedded, lesson: str) -> dict[str, tuple[float, float]]:
+    """Each student's points, and the possible ones."""
+    nbgrader(course, cluster, "export")
+    with (course / "grades.csv").open() as file:
+        rows = [row for row in csv.DictReader(file) if row["assignment"] == lesson]
+    return {row["student_id"]: (float(row["score"]), float(row["max_score"])) for row in rows}
 
 
 def test_every_lesson_has_a_source_with_its_solutions_and_its_links_lead_to_assignments(course: Path) -> None:
@@ -101,8 +110,70 @@ def test_nbgrader_releases_the_lesson_collects_answers_and_gives_only_the_right_
     nbformat.write(notebook, sent / f"alice_{LESSON}.ipynb")
     nbgrader(course, running_cluster, "zip_collect", LESSON)
     nbgrader(course, running_cluster, "autograde", LESSON)
-    nbgrader(course, running_cluster, "export")
-    with (course / "grades.csv").open() as file:
-        scores = {row["student_id"]: (float(row["score"]), float(row["max_score"])) for row in csv.DictReader(file)}
-    assert scores == {"alice": (1, 4)}, "the teacher has yet to mark the two written answers"
+    points = scores(course, running_cluster, LESSON)
+    assert points["alice"] == (1, 4), "the teacher has yet to mark the two written answers"
     assert failed(read(course / "autograded/alice" / LESSON / f"{LESSON}.ipynb")) == ["check-verify"]
+
+
+#: A right answer. Its logger has found the real standard error before the check began.
+WARNS = "import logging\nlogging.basicConfig()\n" + (ROOT / "notebooks/solutions/01-visible.py").read_text().replace(
+    "    shown = []", "    logging.warning('careful')\n    shown = []"
+)
+
+
+def copy_the_answer(cells, answer, check):
+    cells.insert(cells.index(answer), nbformat.from_dict(answer | {"id": "first-try", "source": "visible = None"}))
+
+
+def paste_from_another_lesson(cells, answer, check):
+    cells.append(nbformat.from_dict(check | {"id": "pasted", "source": "pass"}))
+    cells[-1].metadata.nbgrader.grade_id = "02-append-check"
+
+
+def lose_metadata(cells, answer, check):
+    answer.metadata.nbgrader = {}
+    del check.metadata["nbgrader"]
+
+
+def delete_the_check(cells, answer, check):
+    cells.remove(check)
+
+
+def test_a_warning_costs_no_point_and_a_damaged_submission_stops_nobody_and_is_named(course, running_cluster):
+    lesson = "01-causality"
+    nbgrader(course, running_cluster, "generate_assignment", lesson)
+    for damage in (copy_the_answer, paste_from_another_lesson, lose_metadata, delete_the_check):
+        notebook = read(course / "release" / lesson / f"{lesson}.ipynb")
+        graded = [cell for cell in notebook.cells if "nbgrader" in cell.metadata]
+        notebook.cells = [nbformat.v4.new_code_cell("from pghc import checks"), *graded]  # without the experiments
+        answer, check, *_ = graded
+        answer.source = WARNS
+        damage(notebook.cells, answer, check)
+        (course / "submitted" / damage.__name__ / lesson).mkdir(parents=True)
+        nbformat.write(notebook, course / "submitted" / damage.__name__ / lesson / f"{lesson}.ipynb")
+    (course / "submitted/cut_off" / lesson).mkdir(parents=True)
+    (course / "submitted/cut_off" / lesson / f"{lesson}.ipynb").write_text('{"cells": [')
+
+    said = nbgrader(course, running_cluster, "autograde", lesson, code=1)
+    points = {student: score for student, (score, _) in scores(course, running_cluster, lesson).items() if score}
+    assert points == {"copy_the_answer": 1, "paste_from_another_lesson": 1, "lose_metadata": 1}
+    assert "'copy_the_answer': the cell 01-visible-exercise was copied" in said
+    assert "'paste_from_another_lesson': the cell 02-append-check belongs to another notebook" in said
+    assert "'delete_the_check': the cell 01-visible-check is missing" in said
+    assert re.search("does not appear to be JSON.*for student 'cut_off'", said, re.DOTALL)
+
+
+def test_a_released_configuration_gets_the_new_lines_and_a_changed_one_is_kept(course):
+    def make():
+        command = [ROOT / ".venv-course/bin/python", ROOT / "scripts/course.py", course]
+        return subprocess.check_output(command, text=True, timeout=120)
+
+    file = course / "nbgrader_config.py"
+    today = file.read_text()
+    released = today.partition("# Only a check's verdict")[0]
+    file.write_text(f"{released}# mine\n")
+    assert "Add these lines to it" in make()
+    assert file.read_text().endswith("# mine\n")
+    file.write_text(released)
+    make()
+    assert file.read_text() == today
