@@ -10,13 +10,15 @@ from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from typing import Any
 
+from pghc.lab import _installers
+
 
 def remedy(extra: str) -> str:
     try:
-        distribution("pghc")
+        installed = distribution("pghc")
     except PackageNotFoundError:  # the environment of `make demo`
         return f"Install all packages: `make -C {shlex.quote(str(Path(__file__).parents[2]))} all`"
-    return f"Install it: `{shlex.quote(sys.executable)} -m pip install 'pghc[{extra}]'`"
+    return f"Install it: `{_installers.command(installed, extra)}`"
 
 
 @contextmanager
