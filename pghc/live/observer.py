@@ -43,6 +43,9 @@ ZOOKEEPER = 1.0
 LEASE_SECONDS = 0.5
 DISTANCES = 20.0  # of all round trips
 
+#: The seconds that a thread may still need after `Observer.close`.
+_LAST_REQUEST = 10.0
+
 # How much to do at once
 ROWS = 300  # rows to read
 NUMBERS = 30  # log entries to ask for
@@ -109,7 +112,16 @@ class Observer:
         for region in topology.regions:
             works.append(_Primary(self, self._views[region.name]).run)
             works += [partial(self._replica, self._views[region.name], node) for node in region.databases]
-        self._threads = [threading.Thread(target=work, name="live", daemon=True) for work in works]
+        self._works = works
+        self._threads: list[threading.Thread] = []
+        self._start()
+
+    def _start(self) -> None:
+        """Begin to watch, also again after `close`."""
+        for thread in self._threads:  # one that waits for a silent server would otherwise go on beside its successor
+            thread.join(_LAST_REQUEST)
+        self._stop.clear()
+        self._threads = [threading.Thread(target=work, name="live", daemon=True) for work in self._works]
         for thread in self._threads:
             thread.start()
 

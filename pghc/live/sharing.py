@@ -16,6 +16,7 @@ __all__ = ["share"]
 class _Watched:
     show: Show
     users: set[Show] = field(default_factory=set)
+    resting: set[Show] = field(default_factory=set)  # the users that need no new events now
 
 
 _watched: dict[tuple[object, ...], _Watched] = {}
@@ -34,8 +35,31 @@ def share(backend: Backend) -> Show:
         user.backend = watched.show.backend
         user.control = watched.show.control
         user.close = partial(_leave, cluster, user)
+        user._need = partial(_need, watched, user)
         watched.users.add(user)
+        _adjust(watched)
         return user
+
+
+def _need(watched: _Watched, user: Show, is_needed: bool) -> None:
+    with _lock:
+        if user not in watched.users:  # it is closed
+            return
+        if is_needed:
+            watched.resting.discard(user)
+        else:
+            watched.resting.add(user)
+        _adjust(watched)
+
+
+def _adjust(watched: _Watched) -> None:
+    """Let the observer work if any user needs it, and rest otherwise."""
+    assert watched.show.control
+    observer = watched.show.control._observer
+    if watched.users <= watched.resting:
+        observer.close()
+    elif observer.stopped:
+        observer._start()
 
 
 def _leave(cluster: tuple[object, ...], user: Show) -> None:
@@ -44,7 +68,9 @@ def _leave(cluster: tuple[object, ...], user: Show) -> None:
         if watched is None:
             return
         watched.users.discard(user)
+        watched.resting.discard(user)
         if watched.users:
+            _adjust(watched)
             return
         del _watched[cluster]
     watched.show.close()

@@ -12,6 +12,7 @@ import traitlets
 from msgspec.json import decode
 
 from pghc.errors import BadInput
+from pghc.live._presence import Presence
 from pghc.live.script import script, style
 from pghc.live.show import PACE, Show
 
@@ -19,7 +20,8 @@ from pghc.live.show import PACE, Show
 class Watch(anywidget.AnyWidget):
     """The live view in a notebook, until `close` or until the kernel ends.
 
-    The view is updated while a cell runs. Its buttons work only when no cell runs.
+    The view is updated while a cell runs. Its buttons work only when no cell runs. Without an open view it sends
+    nothing, so a hub sees an idle server. It then reads the cluster only while cells run, for `save`.
     """
 
     _esm = script()
@@ -33,6 +35,7 @@ class Watch(anywidget.AnyWidget):
         self._new = threading.Event()  # a new view needs all events
         self._views = 0  # how many outputs show this widget
         self._thread: threading.Thread | None = None
+        self._presence = Presence(show._need)
         self.on_msg(self._heard)
 
     def __repr__(self) -> str:
@@ -47,14 +50,18 @@ class Watch(anywidget.AnyWidget):
         if not self._ended.is_set():
             self._ended.set()
             self._stop_delivering()
+            self._presence.close()
             self._show.close()
         super().close()
 
     def _heard(self, _widget: Any, order: Any, _buffers: Any) -> None:
-        if order == {"do": "open"}:
-            self._views += 1
-            self._new.set()
-            if self._thread is None:
+        if order in ({"do": "open"}, {"do": "stay"}):
+            self._presence.view_has_asked()
+            if order == {"do": "open"}:
+                self._views += 1
+                self._new.set()
+            if self._thread is None or not self._thread.is_alive():
+                self._new.set()
                 self._thread = threading.Thread(target=self._deliver, name="watch", daemon=True)
                 self._thread.start()
             return
@@ -76,6 +83,8 @@ class Watch(anywidget.AnyWidget):
     def _deliver(self) -> None:
         number: int | None = None
         while not self._ended.wait(PACE) and self._thread is threading.current_thread():
+            if not self._presence.has_view():
+                return
             if self._new.is_set():
                 self._new.clear()
                 number = 0

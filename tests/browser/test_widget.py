@@ -8,21 +8,25 @@ import re
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import httpx
 import nbformat
 import pytest
+from IPython.core.events import EventManager, available_events
 from nbclient import NotebookClient
 from playwright.sync_api import Browser, expect
 
 from pghc import Lab
 from pghc.cluster.local.embedded import Embedded
+from pghc.live import _presence
 from pghc.verify.checker import check
 from pghc.verify.history import read
-from tests.helpers.waiting import eventually
+from tests.helpers.waiting import eventually, until
 
 ATTACH = "from pghc import Lab\nlab = Lab.attach()\nview = lab.watch()\nview"
 
@@ -72,6 +76,46 @@ def test_widgets_share_the_threads_that_read_the_servers_until_the_last_is_close
     assert last.save(tmp_path / "seen.jsonl").stat().st_size
     last.close()
     assert eventually(lambda: not readers(), 60)
+
+
+@pytest.fixture
+def shell(monkeypatch):
+    """IPython's events around cells, for a widget that soon takes its student for gone."""
+    events = EventManager(None, available_events)
+    monkeypatch.setattr(_presence, "get_ipython", lambda: SimpleNamespace(events=events))
+    monkeypatch.setattr(_presence, "QUIET_SECONDS", 1.0)
+    return events
+
+
+def test_a_widget_rests_after_its_view_has_stopped_asking_and_works_when_the_student_is_back(cluster, shell):
+    before = set(threading.enumerate())
+
+    def working():
+        return {thread.name for thread in set(threading.enumerate()) - before} & {"live", "watch"}
+
+    with closing(Lab(cluster).watch()) as widget:
+        sent = []
+        widget.send = sent.append
+        widget._heard(widget, {"do": "open"}, [])
+        time.sleep(2.5)
+        assert working() == {"live", "watch"}, "a view cannot ask while its cell runs"
+        shell.trigger("post_run_cell", None)
+        until("the widget rests", lambda: not working())
+
+        sent.clear()
+        shell.trigger("pre_run_cell", None)
+        assert working() == {"live"}, "`save` needs the events of each cell"
+        shell.trigger("post_run_cell", None)
+        until("the widget rests again", lambda: not working())
+        assert sent == []
+
+        def has_events():
+            widget._heard(widget, {"do": "stay"}, [])
+            return bool(sent)
+
+        until("the view gets events again", has_events)
+        assert sent[0]["begin"]
+        assert working() == {"live", "watch"}
 
 
 @pytest.fixture

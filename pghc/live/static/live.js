@@ -18,6 +18,8 @@ const HIDDEN_POLL_MS = 1000;
 const LATE_MS = 3000;
 /** After so many requests in a row without an answer, the server counts as ended. */
 const ATTEMPTS = 3;
+/** A widget tells its kernel this often that it is still open. See pghc/live/_presence.py. */
+const STAY_MS = 5000;
 
 /** The answer of `pghc watch`. Throws an error with its sentence if it refuses, and a TypeError if it is silent. */
 async function request(path, options = {}) {
@@ -94,7 +96,13 @@ function render({ model, el }) {
   };
   model.on("msg:custom", hear);
   model.send({ do: "open" });
+  // A closed tab cannot say "leave", so the kernel sends only while a view keeps asking
+  const stay = () => document.hidden || model.send({ do: "stay" });
+  const asking = setInterval(stay, STAY_MS);
+  document.addEventListener("visibilitychange", stay);
   return () => {
+    clearInterval(asking);
+    document.removeEventListener("visibilitychange", stay);
     model.off("msg:custom", hear);
     screen.close();
     model.send({ do: "leave" });
