@@ -1,6 +1,6 @@
-"""Fetches ZooKeeper's jars into the cache, once.
+"""Finds an installed ZooKeeper, or fetches its jars into the cache, once.
 
-They come from Maven Central, and their SHA-256 is known here. Where Maven Central cannot be reached, an installed
+They come from Maven Central, and their SHA-256 is known here. Where Maven Central cannot be reached, an older
 ZooKeeper or Debian's packages serve.
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -43,13 +44,22 @@ CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 
 DOWNLOAD_SECONDS = 600
 
+#: An installed ZooKeeper of this version or a later one comes before a download.
+_OLDEST = (3, 8)
+
 
 class _NoMavenError(Exception):
     """Maven Central has not delivered the jars."""
 
 
 def find_jars(progress: Progress) -> tuple[Path, ...]:
-    """The class path of a ZooKeeper server. Raises `ClusterError`."""
+    """The class path of a ZooKeeper server: an installed one, or else ours. Raises `ClusterError`."""
+    installed = _installed()
+    return installed if installed and _version(installed) >= _OLDEST else _our_jars(progress)
+
+
+def _our_jars(progress: Progress) -> tuple[Path, ...]:
+    """The jars in the cache. Raises `ClusterError`."""
     try:
         return _find_jars(progress)
     except OSError as error:
@@ -122,6 +132,14 @@ def _installed() -> tuple[Path, ...] | None:
     if home := os.environ.get("ZOOKEEPER_HOME"):
         return tuple(sorted(Path(home).glob("lib/*.jar"))) or None
     return _debian_jars(Path("/usr/share/java"))
+
+
+def _version(jars: Sequence[Path]) -> tuple[int, ...]:
+    """ZooKeeper's version, such as (3, 9), by the name of its jar. Debian's jars are links to such a name."""
+    for jar in jars:
+        if found := re.match(r"zookeeper-(\d+)\.(\d+)\.", jar.resolve().name):
+            return int(found[1]), int(found[2])
+    return ()
 
 
 def _from_debian(progress: Progress) -> tuple[Path, ...] | None:

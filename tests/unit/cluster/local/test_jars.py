@@ -105,6 +105,18 @@ def test_an_installed_zookeeper_serves_without_a_network(
     assert find_jars(print) == (jar,)
 
 
+@pytest.mark.parametrize(("version", "is_taken"), [("3.8.0", True), ("3.10.1", True), ("3.4.14", False)])
+def test_an_installed_zookeeper_comes_before_a_download_unless_it_is_old(
+    cache, maven, tmp_path, monkeypatch, version, is_taken
+):
+    jar = tmp_path / f"zookeeper/lib/zookeeper-{version}.jar"
+    jar.parent.mkdir(parents=True)
+    jar.touch()
+    monkeypatch.setenv("ZOOKEEPER_HOME", str(tmp_path / "zookeeper"))
+    assert (find_jars(print) == (jar,)) is is_taken
+    assert (maven.asked == []) is is_taken
+
+
 def test_a_cache_that_cannot_be_written_is_used_as_it_is(
     cache: Path, maven: Maven, monkeypatch: pytest.MonkeyPatch
 ) -> None:
