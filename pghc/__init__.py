@@ -70,6 +70,12 @@ _RETIRED = {
 _MODULE_OF = {name: module for table in (_NAMES, _RETIRED) for module, names in table.items() for name in names}
 _PACKAGES = ["core", "explore"]
 
+
+def _jupyter_server_extension_points() -> list[dict[str, str]]:
+    """Jupyter's server calls this if its configuration turns on the extension "pghc"."""
+    return [{"module": "pghc.cli._jupyter_extension"}]
+
+
 if TYPE_CHECKING:
     from pghc.chain import ROOT as ROOT
     from pghc.chain import Row as Row

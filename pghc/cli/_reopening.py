@@ -6,6 +6,8 @@ A saved notebook holds only the id of a widget, and the widget itself ends with 
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from queue import Empty
 from typing import Any
 
 from jupyter_server.services.contents.largefilemanager import AsyncLargeFileManager
@@ -14,24 +16,58 @@ VIEW = "application/vnd.jupyter.widget-view+json"
 STATE = "application/vnd.jupyter.widget-state+json"
 NOTE = "<p><i>To make or change a choice, run this cell again.</i></p>"
 
+#: A kernel that needs longer to list its widgets is running a cell.
+ANSWER_SECONDS = 2.0
+
 
 class LessonFiles(AsyncLargeFileManager):
     """Jupyter's usual access to files, with `drop_dead_widgets` for each notebook that it reads."""
 
     async def get(self, *args: Any, **kwargs: Any) -> Any:
         file = await AsyncLargeFileManager.get(self, *args, **kwargs)
-        if file["type"] == "notebook" and file["content"]:
-            drop_dead_widgets(file["content"])
+        if file["type"] == "notebook" and file["content"] and _widget_outputs(file["content"]):
+            alive = await self._living_widgets(file["path"])
+            if alive is not None:
+                drop_dead_widgets(file["content"], alive)
         return file
 
+    async def _living_widgets(self, path: str) -> Collection[str] | None:
+        """The ids of the widgets in the kernel of this notebook. None if a kernel runs, but does not say."""
+        server: Any = self.parent
+        for session in await server.session_manager.list_sessions():
+            if session["path"].lstrip("/") == path.lstrip("/"):
+                return await _ask_for_widgets(server.kernel_manager.get_kernel(session["kernel"]["id"]))
+        return ()
 
-def drop_dead_widgets(notebook: dict[str, Any]) -> None:
-    """Remove each widget whose state is not saved in the notebook."""
+
+async def _ask_for_widgets(kernel: Any) -> Collection[str] | None:
+    client = kernel.client()
+    try:
+        client.comm_info(target_name="jupyter.widget")
+        reply = await client.get_shell_msg(timeout=ANSWER_SECONDS)
+    except Empty:
+        return None
+    finally:
+        client.shell_channel.stop()
+    return set(reply["content"].get("comms", ()))
+
+
+def drop_dead_widgets(notebook: dict[str, Any], alive: Collection[str] = ()) -> None:
+    """Remove each widget that is neither ``alive`` nor saved in the notebook with its state."""
     saved = notebook["metadata"].get("widgets", {}).get(STATE, {}).get("state", {})
+    for forms in _widget_outputs(notebook):
+        widget = forms[VIEW].get("model_id")
+        if widget not in saved and widget not in alive:
+            del forms[VIEW]
+            if "text/html" in forms:
+                forms["text/html"] += NOTE
+
+
+def _widget_outputs(notebook: dict[str, Any]) -> list[dict[str, Any]]:
+    """Each output that shows a widget, as its forms by media type."""
+    found = []
     for cell in notebook["cells"]:
         for output in cell.get("outputs", []):
-            forms = output.get("data", {})
-            if VIEW in forms and forms[VIEW].get("model_id") not in saved:
-                del forms[VIEW]
-                if "text/html" in forms:
-                    forms["text/html"] += NOTE
+            if VIEW in output.get("data", {}):
+                found.append(output["data"])
+    return found

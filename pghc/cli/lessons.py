@@ -14,7 +14,7 @@ from pghc.live.elsewhere import for_any_terminal
 CORE = ("1-core/01-causality", "1-core/02-chain", "1-core/03-consensus", "1-core/04-total-order")
 #: The lesson on Kubernetes: today's, and that in a directory with the lessons of a released version.
 ON_KUBERNETES = ("1-core/05-kubernetes.ipynb", "15-kubernetes.ipynb")
-#: With this configuration JupyterLab renders Markdown and does not ask about news. Its server has no options for that.
+#: This configuration turns on our extension beside the user's own, renders Markdown, and does not ask about news.
 SETTINGS = Path(__file__).parent / "jupyter"
 #: Jupyter's data in this environment, with the kernel that runs this Python.
 KERNELS = Path(sysconfig.get_path("data"), "share/jupyter")
@@ -34,9 +34,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
     _say_where(copy, first)
     cluster, ours = terminal.attach(backend, directory)
     os.environ["PGHC_BACKEND"] = backend  # for the notebooks' kernels
-    os.environ["JUPYTER_CONFIG_PATH"] = _search_path(os.environ.get("JUPYTER_CONFIG_PATH"), str(SETTINGS))
-    # The user may have a kernel called python3 that belongs to another environment
-    os.environ["JUPYTER_PATH"] = _search_path(str(KERNELS), os.environ.get("JUPYTER_PATH"))
+    _use_our_files()
     try:
         if backend == "kind":  # its first lesson shows how the cluster is created
             terminal.say("The first cell of the lesson creates the cluster, or uses the one that runs.")
@@ -64,10 +62,9 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
 
 def jupyter(lessons: Path, port: int, *, browser: bool, first: str = copies.START) -> dict[str, object]:
     """JupyterLab's settings for one student on one machine: no news, no updates, no hints for administrators."""
-    import zmq
-
-    path = _search_path(str(Path(sys.executable).parent), os.environ.get("PATH"))  # so a terminal finds pghc
-    return {
+    return _for_students() | {
+        "PGHC.lessons": lessons.resolve(),
+        "PGHC.print_address": True,
         "ServerApp.ip": "127.0.0.1",
         "ServerApp.port": port,
         "ServerApp.root_dir": lessons.resolve(),
@@ -75,21 +72,46 @@ def jupyter(lessons: Path, port: int, *, browser: bool, first: str = copies.STAR
         "ServerApp.preferred_dir": lessons.resolve(),
         "FileContentsManager.root_dir": lessons.resolve(),
         "FileContentsManager.preferred_dir": "",
-        "ServerApp.contents_manager_class": "pghc.cli._reopening.LessonFiles",
         "ServerApp.open_browser": browser,
         "ServerApp.answer_yes": True,  # Ctrl-C stops it without a question
         "ServerApp.allow_root": os.geteuid() == 0,
         "ServerApp.log_level": "ERROR",
         "LabApp.log_level": "ERROR",
+        "LabApp.default_url": f"/lab/tree/{first}" if (lessons / first).exists() else "/lab",
+    }
+
+
+def _for_students() -> dict[str, object]:
+    """The settings of every server that delivers the lessons, whoever starts it."""
+    import zmq
+
+    path = _search_path(str(Path(sys.executable).parent), os.environ.get("PATH"))  # so a terminal finds pghc
+    return {
+        "ServerApp.contents_manager_class": "pghc.cli._reopening.LessonFiles",
         "LabApp.check_for_updates_class": "jupyterlab.NeverCheckForUpdate",
         "LabApp.news_url": None,
-        "LabApp.default_url": f"/lab/tree/{first}" if (lessons / first).exists() else "/lab",
         "LabApp.extension_manager": "readonly",
         # A login shell, the default without a terminal, would reset PATH and lose kubectl
         "ServerApp.terminado_settings": {"shell_command": ["env", f"PATH={path}", os.environ.get("SHELL") or "sh"]},
         # Kernels warn about connections in plain text
         "KernelManager.transport_encryption": "auto" if zmq.has("curve") else "disabled",
     }
+
+
+def _use_our_files() -> None:
+    """Let the Jupyter of this process find our settings and this Python's kernel."""
+    os.environ["JUPYTER_CONFIG_PATH"] = _search_path(os.environ.get("JUPYTER_CONFIG_PATH"), str(SETTINGS))
+    # The user may have a kernel called python3 that belongs to another environment
+    os.environ["JUPYTER_PATH"] = _search_path(str(KERNELS), os.environ.get("JUPYTER_PATH"))
+
+
+def _copy_only(chosen: Path | None) -> None:
+    """`pghc lessons`: make or update the copy, and start nothing."""
+    with interrupts.held():
+        copy = copies.find(chosen)
+    if not copy.release:
+        terminal.say(f"{copy.directory} holds lessons that PGHC has not copied there. Nothing was changed.")
+    _say_where(copy, copy.start)
 
 
 def _first_page(copy: copies.Copy, backend: str) -> str:

@@ -11,8 +11,6 @@ from pghc.cluster.databases import subscription
 from pghc.cluster.kubernetes.access import SELECTOR
 from pghc.cluster.kubernetes.kind import Kind, quiet
 from pghc.cluster.kubernetes.manifests import pod
-from pghc.faults._actions import ACTIONS
-from pghc.faults.injection import Faults
 from pghc.lab._extras import current_shell
 from pghc.topology import Node
 
@@ -62,27 +60,17 @@ def show_hold(backend: Backend, source: str, target: str) -> None:
         _show(what, f"kubectl logs {pod(primary)} -n {target} | grep {subscription(source)} | tail -n 3")
 
 
-class PodFaults(Faults):
-    """Faults that name their pod or gateway once they are in force."""
+def show_server_fault(backend: Backend, fault: str, node: str) -> None:
+    if shows_pods(backend):
+        server = backend.topology.node(node)
+        _show(f"The fault “{fault}” hits {_pod_in_words(server)}.", f"kubectl get pod {_pod_arguments(server)}")
 
-    @contextmanager
-    def lose(self, name: str) -> Iterator[None]:
-        with super().lose(name):
-            _show_loss(self._backend, name)
-            yield
 
-    def _server(self, fault: str, repair: str, node: str) -> Iterator[None]:
-        with contextmanager(super()._server)(fault, repair, node):
-            server = self._backend.topology.node(node)
-            _show(f"The fault “{fault}” hits {_pod_in_words(server)}.", f"kubectl get pod {_pod_arguments(server)}")
-            yield
-
-    def _links(self, fault: str, source: str, target: str, *delay_ms: float) -> Iterator[None]:
-        with contextmanager(super()._links)(fault, source, target, *delay_ms):
-            way = f"between {source} and {target}" if ACTIONS[fault].both_ways else f"from {source} to {target}"
-            what = f"The fault “{fault}” hits the gateway pods that carry the traffic {way}."
-            _show(what, f"kubectl logs deploy/gateway -n {source} --tail 4")
-            yield
+def show_link_fault(backend: Backend, fault: str, source: str, way: str) -> None:
+    """``way``: the link in words, such as "from us-east to ap-south"."""
+    if shows_pods(backend):
+        what = f"The fault “{fault}” hits the gateway pods that carry the traffic {way}."
+        _show(what, f"kubectl logs deploy/gateway -n {source} --tail 4")
 
 
 @dataclass(frozen=True)
@@ -93,7 +81,7 @@ class PodLosses:
 
     def lose(self, name: str) -> None:
         replacing(self.backend).lose(name)
-        _show_loss(self.backend, name)
+        show_loss(self.backend, name)
 
     def promote(self, region: str, to: str | None = None, progress: Progress = quiet) -> str:
         return replacing(self.backend).promote(region, to, progress)
@@ -102,7 +90,10 @@ class PodLosses:
         replacing(self.backend).rebuild(name, progress)
 
 
-def _show_loss(backend: Backend, name: str) -> None:
+def show_loss(backend: Backend, name: str) -> None:
+    """``name``: a server or a region."""
+    if not shows_pods(backend):
+        return
     if name in backend.topology.names:
         _show(f"The loss hits the pods of all servers of {name}, and their volumes.", f"kubectl get pods -n {name}")
     else:

@@ -24,15 +24,18 @@ from kazoo.client import KazooClient
 
 from pghc._sql.scripts import Source
 from pghc.chain import Row
-from pghc.cluster import Backend, CanPartition, CanReplace, replacing
+from pghc.cluster import Backend, CanPartition, CanReplace, default_directory, replacing
 from pghc.cluster.backends import open_backend
 from pghc.cluster.kubernetes.kind import Kind
+from pghc.cluster.local import _jupyter
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.mesh import wait_for_mesh
 from pghc.errors import PghcError
 from pghc.faults.injection import Faults
 from pghc.lab import _pods, _progress, election, losses, timeline
 from pghc.lab._extras import current_shell, needs_lab
+from pghc.lab._faults import LabFaults
+from pghc.lab._open_faults import report_healed
 from pghc.lab._short_errors import shorten_errors
 from pghc.lab.database import Database
 from pghc.lab.race import Race, race
@@ -71,19 +74,22 @@ class Lab:
     def attach(cls, directory: str | Path | None = None, *, backend: str | None = None) -> Lab:
         """The cluster in ``directory`` (default: ``PGHC_DIR``, else this user's own), started if it does not run.
 
-        A cluster that is started here runs until this program ends, however often it attaches; one that ran already is
-        left running. ``backend``: default ``PGHC_BACKEND``, else "embedded". Raises `ClusterError` with what to do.
+        A cluster that is started here runs until this program ends, however often it attaches. Under a Jupyter server
+        with PGHC's extension, the default cluster runs until that server ends. One that ran already is left running.
+        ``backend``: default ``PGHC_BACKEND``, else "embedded". Raises `ClusterError` with what to do.
         """
         shorten_errors(current_shell())
         name = backend or os.environ.get("PGHC_BACKEND") or "embedded"
         cluster = open_backend(name, directory)
         if isinstance(cluster, Embedded):
-            cluster = Embedded(cluster.directory, owner=True)
+            jupyter = _jupyter.server() if cluster.directory == default_directory() else None
+            cluster = Embedded(cluster.directory, owner=jupyter is None, _ends_with=jupyter)
         if not cluster.status().healthy:
             with _progress.line("starting the cluster") as tell:
                 with _progress.with_clock(tell, "starting the cluster") as progress:
                     cluster.up(progress)
                 tell(f"the cluster runs: {', '.join(cluster.topology.names)}")
+            report_healed(cluster)
         if _pods.shows_pods(cluster):
             _pods.show_cluster(cluster.status())
         return cls(cluster, owner=isinstance(cluster, Embedded) and cluster.owned)
@@ -100,6 +106,7 @@ class Lab:
                 with _progress.with_clock(tell, "preparing the cluster") as progress:
                     self.backend.up(progress)
             self.begin_chain()
+            report_healed(self.backend)
             tell("preparing the cluster: checking ZooKeeper's leader")
             election.restore_leader(self.backend)
             while _databases:
@@ -111,7 +118,7 @@ class Lab:
     @property
     def faults(self) -> Faults:
         """Faults as context managers: ``with lab.faults.cut("us-east", "ap-south"): ...``."""
-        return _pods.PodFaults(self.backend) if _pods.shows_pods(self.backend) else Faults(self.backend)
+        return LabFaults(self.backend)
 
     @property
     @needs_lab("lab.plot")

@@ -46,6 +46,7 @@ app.command()(_explore.explore)
 app.command()(foreground.demo)
 app.command()(foreground.watch)
 app.command()(foreground.lab)
+app.command("lessons")(foreground._lessons)
 app.command(epilog=LADDER)(foreground.api)
 app.command()(runs.bench)
 

@@ -76,6 +76,19 @@ def lab(
     lessons.serve(chosen, port, browser, backend, directory)
 
 
+def _lessons(
+    chosen: Annotated[
+        Path | None,
+        typer.Argument(metavar="DIRECTORY", help="Directory of your copy of the lessons. Default: ~/pghc-lessons."),
+    ] = None,
+) -> None:
+    """Make or update your copy of the lessons, and start nothing.
+
+    The copy has no outputs. A file that you changed is kept, and its new version is put beside it.
+    """
+    lessons._copy_only(chosen)
+
+
 def api(
     where: RegionArgument = None,
     region: RegionOption = None,

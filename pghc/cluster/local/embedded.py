@@ -73,12 +73,14 @@ class Embedded(Replacing):
         *,
         owner: bool = False,
         durable: bool | None = None,
+        _ends_with: int | None = None,  # the id of another process, with which a cluster that `up` starts ends
     ) -> None:
         self.durable = durable
         self.news: list[str] = []  # what the user should know after `up`
         self._files = ClusterDirectory(surroundings.place(directory))
         self._wanted = topology
         self._owner = owner
+        self._ends_with = _ends_with
 
     @property
     def owned(self) -> bool:
@@ -302,7 +304,7 @@ class Embedded(Replacing):
             self._check_space(cluster)
         self._files.make(cluster.data)
         self._files.save(cluster)
-        launch({"directory": str(self.directory), "tools": tools.to_json()}, ANSWER)
+        launch({"directory": str(self.directory), "tools": tools.to_json(), "ends_with": self._ends_with}, ANSWER)
         for _ in polls(ANSWER, 0.05):
             if supervisor := self._files.supervisor():
                 return supervisor

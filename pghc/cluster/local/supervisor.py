@@ -31,7 +31,7 @@ import psutil
 from pghc import errors
 from pghc.cluster import State, losses
 from pghc.cluster.guard import Guard
-from pghc.cluster.local import places, processes
+from pghc.cluster.local import _jupyter, places, processes
 from pghc.cluster.local.creation import Creation
 from pghc.cluster.local.deployment import LocalDeployment
 from pghc.cluster.local.directory import BEAT_SECONDS, Cluster, ClusterDirectory, lock_within
@@ -561,6 +561,7 @@ def main() -> None:
         return
     orders = json.loads(line)
     files = ClusterDirectory(Path(orders["directory"]))
+    owner = psutil.Process(orders["ends_with"]) if orders.get("ends_with") else None
     with open(files.lock, "a") as lock:
         if not _hold(lock, files):
             _ready(files, {})
@@ -571,7 +572,7 @@ def main() -> None:
         processes.sweep(cluster.data)
         guard = Guard(processes.sweeping(cluster.data), lock)
         try:
-            asyncio.run(_serve(files, cluster, Tools.from_json(orders["tools"]), guard, lock))
+            asyncio.run(_serve(files, cluster, Tools.from_json(orders["tools"]), guard, lock, owner))
         finally:
             if files.is_locked_by(lock):
                 files.forget_supervisor()
@@ -588,8 +589,13 @@ def _hold(lock: IO[str], files: ClusterDirectory) -> bool:
     return False
 
 
-async def _serve(files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard, lock: IO[str]) -> None:
-    await Supervisor(files, cluster, tools, guard).serve(partial(_ready, files), partial(files.is_locked_by, lock))
+async def _serve(
+    files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard, lock: IO[str], owner: psutil.Process | None
+) -> None:
+    def may_run() -> bool:
+        return files.is_locked_by(lock) and (owner is None or _jupyter.runs(owner))
+
+    await Supervisor(files, cluster, tools, guard).serve(partial(_ready, files), may_run)
 
 
 def _ready(files: ClusterDirectory, message: dict[str, Any]) -> None:

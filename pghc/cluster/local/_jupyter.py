@@ -1,0 +1,24 @@
+"""The Jupyter server that owns the default cluster, as its kernels and the supervisor see it."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+import psutil
+
+#: Our extension of the server puts its process id there. Its kernels and terminals inherit the variable.
+SERVER_VARIABLE = "PGHC_JUPYTER_SERVER"
+
+
+def server() -> int | None:
+    """The process id of the server, if this process descends from it."""
+    ancestors = {str(parent.pid): parent.pid for parent in psutil.Process().parents()}
+    return ancestors.get(os.environ.get(SERVER_VARIABLE, ""))
+
+
+def runs(process: psutil.Process) -> bool:
+    """False also for a process that has ended, and that its parent has not collected yet."""
+    with suppress(psutil.NoSuchProcess):
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    return False
