@@ -1,11 +1,15 @@
 """Which tests `make test` runs, in which order all tests run, and how processes share them."""
 
 from collections import Counter
+from collections.abc import Iterable
 from fnmatch import fnmatch
+from itertools import chain
 from pathlib import Path
 
 import pytest
 from xdist.scheduler import LoadFileScheduling
+
+from tests import weekly
 
 TESTS = Path(__file__).parent
 
@@ -51,6 +55,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]):
+    _mark_weekly(items)
     for item in items:
         _mark(item)
     yield  # pytest selects by the markers
@@ -63,7 +68,24 @@ def _is_worker(config: pytest.Config) -> bool:
 
 def _is_among(path: Path, patterns: tuple[str, ...]) -> bool:
     """A star in a pattern also stands for folders."""
-    return path.is_relative_to(TESTS) and any(fnmatch(str(path.relative_to(TESTS)), pattern) for pattern in patterns)
+    return path.is_relative_to(TESTS) and _matches(str(path.relative_to(TESTS)), patterns)
+
+
+def _mark_weekly(items: list[pytest.Item]) -> None:
+    """Give the repetitions of tests/weekly.py their marker."""
+    repetitions = list(chain(*weekly.REPETITIONS.values()))
+    cases_before = Counter[str]()
+    for item in items:
+        name = item.nodeid.removeprefix("tests/")
+        function = name.partition("[")[0]
+        is_left_out = _matches(function, weekly.SAMPLED) and cases_before[function] % weekly.EVERY != 0
+        cases_before[function] += 1
+        if is_left_out or _matches(name, repetitions):
+            item.add_marker("exhaustive")
+
+
+def _matches(name: str, patterns: Iterable[str]) -> bool:
+    return any(fnmatch(name, pattern) for pattern in patterns)
 
 
 def _mark(item: pytest.Item) -> None:

@@ -40,12 +40,12 @@ RELEASES = {
         )
     ],
 }
-NEWEST, *_, OLDEST = RELEASES
+NEWEST, *_ = RELEASES
 
-#: For a slow test of every release: `.ci/run` takes the newest and the oldest, and the weekly run takes the others.
+#: For a slow test of every release: `.ci/run` takes the newest, and the weekly run takes the others.
 slow_for_each_release = pytest.mark.parametrize(
     "commit",
-    [pytest.param(commit, marks=() if commit in (NEWEST, OLDEST) else pytest.mark.exhaustive) for commit in RELEASES],
+    [pytest.param(commit, marks=() if commit == NEWEST else pytest.mark.exhaustive) for commit in RELEASES],
     indirect=True,
     scope="module",
 )

@@ -53,6 +53,7 @@ def test_a_lost_signal_still_ends_the_work_but_not_the_clean_up(loser, code):
     assert (done.returncode, done.stdout) == (code, "cleaned up\nexited\n"), done.stderr
 
 
+@pytest.mark.slow
 def test_the_clean_up_after_a_lost_signal_has_its_time_out():
     done = run("Garbage", clean_up=100, grace=2)
     assert done.returncode == 130

@@ -5,11 +5,13 @@ import re
 import shutil
 import subprocess
 import sys
+from itertools import chain
 from pathlib import Path
 
 import pytest
 import yaml
 
+from tests import weekly
 from tests.helpers import ROOT
 from tests.helpers.scripted import WAIT, Machine
 from tests.selection import ESSENTIAL, SPREAD
@@ -118,6 +120,14 @@ def test_every_file_that_the_selection_names_exists(pattern: str) -> None:
     assert any((ROOT / "tests").glob(pattern))
 
 
+@pytest.mark.parametrize("pattern", [*chain(*weekly.REPETITIONS.values()), *weekly.SAMPLED])
+def test_every_repetition_that_is_left_to_the_weekly_run_exists(pattern):
+    files, function = pattern.split("::")
+    source = "".join(path.read_text() for path in (ROOT / "tests").glob(files))
+    assert f"def {function.partition('*')[0]}" in source
+
+
+@pytest.mark.slow
 def test_one_process_runs_a_whole_file_unless_it_is_spread(tmp_path: Path) -> None:
     """Otherwise each process would run every lesson, and several would build the site in one directory."""
     whole, spread = "tests/integration/test_whole.py", f"tests/{SPREAD[0]}"
@@ -125,6 +135,7 @@ def test_one_process_runs_a_whole_file_unless_it_is_spread(tmp_path: Path) -> No
     for file in (whole, spread):
         (tmp_path / file).write_text("".join(f"def test_{number}(): pass\n" for number in range(20)))
     shutil.copy(ROOT / "tests/selection.py", tmp_path / "tests/conftest.py")
+    shutil.copy(ROOT / "tests/weekly.py", tmp_path / "tests")
     [options] = re.findall(r"^PYTEST = .* (--dist .*)", (ROOT / "Makefile").read_text(), re.MULTILINE)
     command = [sys.executable, "-m", "pytest", "tests", "-v", "-n", "2", *options.split()]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=WAIT)

@@ -222,6 +222,7 @@ def test_a_cluster_that_lacks_a_regions_node_is_to_be_removed(machine: Machine) 
     assert len(done.stderr.splitlines()) == 2
 
 
+@pytest.mark.slow
 def test_a_start_that_was_interrupted_continues_with_its_own_regions(machine: Machine) -> None:
     machine.has(
         "docker", 'case "$*" in *paused*|*created*) ;; ps*) printf "x-%s\\n" control-plane worker worker2 ;; esac'
@@ -399,7 +400,7 @@ def test_a_cluster_of_another_version_gets_a_kubectl_of_that_version(machine):
 
 
 def test_where_conda_forge_has_no_kubectl_that_of_the_node_image_is_taken(machine):
-    machine.has("docker", f"[ \"$1\" != run ] || cat {machine.checkout}/in-the-image; {ENGINE}")
+    machine.has("docker", f'[ "$1" != run ] || cat {machine.checkout}/in-the-image; {ENGINE}')
     machine.script("in-the-image", "echo Client Version: v1.34.11")
     machine.has("kind", "exit 0")
     machine.has_kubectl(version="Client Version: v1.37.0")
