@@ -1,6 +1,6 @@
 # Everything here runs in .venv, which is made when it is needed. `make help` lists the targets.
 .DEFAULT_GOAL := help
-.PHONY: help demo explore example lab watch test test-all check slow bench kind site course fix clean
+.PHONY: help demo explore example lab watch test test-all check slow bench kind site course hub fix clean
 COURSE := course
 # Packages are installed without bytecode. If this variable were set, every process would compile them again
 unexport PYTHONDONTWRITEBYTECODE
@@ -66,13 +66,16 @@ course: ## For teachers: the lessons as an nbgrader course in COURSE=directory (
 	@scripts/venv.sh course
 	@.venv-course/bin/python scripts/course.py "$(COURSE)"
 
+hub: ## For teachers: a trial JupyterHub on loopback, with a container per student (needs Docker)
+	@cluster/hub/trial.sh
+
 fix: all ## Apply ruff's fixes
 	.venv/bin/ruff check --fix .
 	.venv/bin/ruff format .
 
 clean: ## Delete your cluster with its data, .venv, and files that tools left
 	@if [ -x .venv/bin/python ]; then .venv/bin/python -m pghc down --purge || true; fi
-	rm -rf .venv .venv-site .venv-course docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
+	rm -rf .venv .venv-site .venv-course .venv-hub docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # Fetches Postgres, Java and ZooKeeper where they are missing, so that no test has to wait for that

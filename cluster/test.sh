@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The tests on Kubernetes, as CI runs them. Starts a container engine if none runs, creates a cluster, and removes both at the end.
+# The tests on Kubernetes and of the image, as CI runs them. Starts a container engine if none runs, creates a cluster, and removes both at the end.
 # Arguments go to pytest. `test.sh --images` only builds the images, which otherwise the tests wait for.
 # After a failure, the logs of all nodes and pods are saved in the directory PGHC_KIND_LOGS, if that is set.
 # Exit code 77: skipped, because no container engine can be started here.
@@ -21,7 +21,11 @@ end() {
   [ ! "$started" ] || "$engine" stop
 }
 trap end EXIT
-if [ "${1:-}" = --images ]; then "$here/up.sh" --name "$PGHC_KIND" --images; exit; fi
+if [ "${1:-}" = --images ]; then
+  "$here/up.sh" --name "$PGHC_KIND" --images
+  PGHC_IMAGE=pghc-lab-test "$here/hub/image.sh" # for tests/image
+  exit
+fi
 "$root/scripts/venv.sh" all # up.sh installs no pytest
 "$here/up.sh" --name "$PGHC_KIND" --keep # `end` removes it, after it has saved the logs
 cd "$root" && THROWAWAY_CLUSTER=yes .venv/bin/python -m pytest -m kind "$@"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: scripts/venv.sh run|lab|servers|all|site|course
+# Usage: scripts/venv.sh run|lab|servers|all|site|course|hub
 #
 # Makes an environment with the locked packages:
 #   run     .venv with what `make demo` needs
@@ -8,15 +8,16 @@
 #   all     .venv with all of these and the developers' tools
 #   site    .venv-site for `make site`
 #   course  .venv-course for `make course`
+#   hub     .venv-hub for cluster/hub/trial.sh
 #
 # Needs only python3 >= 3.11. If Debian's python3 has neither pip nor ensurepip, pip comes from Debian's package
 # python3-pip-whl. Package indexes, mirrors and proxies are those of your own pip configuration. Finished work is not
 # repeated, and an unfinished environment is completed.
 set -eu
 cd "$(dirname "$0")/.."
-group=${1:?run, lab, servers, all, site or course}
+group=${1:?run, lab, servers, all, site, course or hub}
 venv=$PWD/.venv
-case $group in site | course) venv=$PWD/.venv-$group ;; esac
+case $group in site | course | hub) venv=$PWD/.venv-$group ;; esac
 
 say() { printf '%s\n' "$*" >&2; }
 new_enough() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }
@@ -124,7 +125,7 @@ if ! pip install --quiet --no-compile --no-deps --require-hashes --requirement "
     exit 2
 fi
 case $group in
-    run | servers) ;; # the demo runs from the checkout and needs no installation of it
+    run | servers | hub) ;; # these run from the checkout and need no installation of it
     *)
         if ! PIP_REQUIRE_HASHES=0 pip install --quiet --no-deps --no-build-isolation --no-index --editable .; then
             say "The packages are installed, but this checkout is not. The lines above say why."

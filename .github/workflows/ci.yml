@@ -31,6 +31,17 @@ jobs:
       - run: bash .ci/run ${{ github.event_name == 'schedule' && 'checks quick weekly' || 'checks quick rest' }}
         env:
           PYTHON: python${{ matrix.python }}
+  image: # the README's command, on both architectures. The job `kind` runs lessons in the image
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker build -t pghc-lab .
+      - run: docker run --rm --network none pghc-lab pghc demo --fast
   kind:
     runs-on: ${{ matrix.os }}
     timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 60 }}

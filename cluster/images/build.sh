@@ -5,6 +5,7 @@
 . "$(dirname "$0")/../surroundings.sh"
 set -euo pipefail
 cd "$(dirname "$0")"
+. ./builder.sh
 here=$PWD root=$(cd ../.. && pwd)
 python=$root/.venv/bin/python
 cache=$PGHC_CACHE/images
@@ -12,14 +13,6 @@ choose_builder
 
 "$root/scripts/venv.sh" lab # locked.py reads the dependencies of the API from its installed packages
 claim "$cache" PGHC_CACHE context/postgres/server.sh
-
-proxies=() # for apt-get inside a build. Docker takes each value from the environment, and keeps it out of the image
-for proxy in http_proxy https_proxy no_proxy HTTP_PROXY HTTPS_PROXY NO_PROXY; do
-  [ ! "${!proxy:-}" ] || proxies+=(--build-arg "$proxy")
-done
-
-say() { printf '  images: %s\n' "$*" >&2; }
-have() { docker image inspect "$1" >/dev/null 2>&1; }
 
 case $(docker version --format '{{.Server.Arch}}') in
   amd64) machine=x86_64 conda_platform=linux-64 ;;
@@ -53,17 +46,7 @@ build() { # build NAME DIRECTORY: an image tagged by the content of its build di
   echo "$image"
 }
 
-# Debian 13: by digest where a registry answers, or else made by node-image/build.sh, or carried here with `docker load`
-base=debian@sha256:3a39a0592364683e6bab97937b72cad5a8fa6dcbbee90edb3bb48c7f8e94f258
-if ! have $base; then
-  if have pghc-node/debian; then
-    base=pghc-node/debian
-  elif say "fetching Debian's image" && ! why=$(timeout --foreground 300 docker pull --quiet $base 2>&1); then
-    have debian:trixie-slim || fail "Debian's image cannot be pulled: ${why:-not finished after 5 minutes}" "Try it yourself: docker pull $base" \
-      "On Debian without a registry, \`sudo env PATH=\"\$PATH\" cluster/node-image/build.sh\` makes such an image."
-    base=debian:trixie-slim
-  fi
-fi
+choose_base
 
 context() { # context NAME: an empty build directory with the image's own files in it
   rm -rf "${cache:?}/context/$1"; mkdir -p "$cache/context"

@@ -79,6 +79,17 @@ def test_nbgrader_is_locked_with_the_lab_as_it_is_locked_elsewhere_and_nobody_el
     assert "nbgrader" not in everything
 
 
+def test_the_image_has_the_locked_lab_and_the_jupyterhub_of_the_trial_hub():
+    image = locked("image")
+    assert {package: image.get(package) for package in locked("course")} == locked("course")
+    assert image["jupyterhub"] == locked("hub")["jupyterhub"]
+
+
+def test_the_charts_values_name_the_image_of_this_version():
+    values = yaml.safe_load((ROOT / "cluster/hub/values.yaml").read_text())
+    assert values["singleuser"]["image"]["tag"] == PROJECT["version"]
+
+
 def test_what_makes_the_site_is_locked_and_nobody_else_installs_it() -> None:
     groups = tomllib.loads((ROOT / "pyproject.toml").read_text())["dependency-groups"]
     site = {name(each) for each in groups["site"]}
@@ -87,7 +98,7 @@ def test_what_makes_the_site_is_locked_and_nobody_else_installs_it() -> None:
     assert not site & set(locked("all"))
 
 
-@pytest.mark.parametrize("group", ["run", "all", "course", "site"])
+@pytest.mark.parametrize("group", ["run", "all", "course", "site", "image", "hub"])
 def test_a_lock_records_no_address_and_no_unhashed_package(group: str) -> None:
     text = (ROOT / f"requirements/{group}.txt").read_text()
     assert "://" not in text

@@ -1,0 +1,24 @@
+# For the chart Zero to JupyterHub, whose hub must have the major version of the image's jupyterhub, 5. See docs/class.md.
+hub:
+  config:
+    JupyterHub:
+      authenticator_class: shared-password # admits nobody without a password. Put your university's login in its place
+singleuser:
+  image:
+    name: registry.example.org/pghc-lab # where you have pushed the image
+    tag: "0.4.0"
+  cmd: start-notebook.sh
+  memory:
+    guarantee: 1G
+    limit: 2G
+  cpu:
+    guarantee: 0.25
+  storage:
+    capacity: 1Gi # only the lessons: the cluster is in the container's /tmp
+  startTimeout: 600 # a new node first pulls the image
+  networkPolicy:
+    egressAllowRules:
+      nonPrivateIPs: false # the lab downloads nothing
+cull:
+  enabled: true
+  timeout: 3600
