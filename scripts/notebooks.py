@@ -26,7 +26,7 @@ LIMIT = 600_000  # bytes of a lesson with its figures
 WIDTH = 100  # characters that JupyterLab shows of a line of code beside its file browser
 #: By lesson and the tag of its cell, the figures that are also kept as files.
 PICTURES = {("05-kubernetes", "compare"): ROOT / "docs/pictures/fault-and-repair.png"}
-#: A line of kubectl's own log. It looks like an error of the lesson, and is none.
+#: A line of kubectl's own log. A reader would take it for an error of the lesson.
 KUBECTL_LOG = re.compile(r"\b[EWI]\d{4} \d\d:\d\d:\d\d\.\d+ .*")
 STRIP = ["nbstripout", "--keep-output", "--keep-id", "--keep-count", "--extra-keys",
          "metadata.language_info.version cell.metadata.execution"]  # fmt: skip

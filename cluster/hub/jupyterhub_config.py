@@ -17,14 +17,14 @@ NAME = os.environ.get("PGHC_HUB_NAME", "pghc-class")
 PORT = int(os.environ.get("PGHC_HUB_PORT", "8000"))
 IDLE_SECONDS = int(os.environ.get("PGHC_HUB_IDLE_SECONDS", "3600"))
 
-# Where it listens. The students' containers reach the hub at the gateway of their network
+# The addresses. The students' containers reach the hub at the gateway of their network
 network = docker.from_env().networks.get(NAME)
 c.JupyterHub.bind_url = f"http://127.0.0.1:{PORT}"
 c.ConfigurableHTTPProxy.api_url = f"http://127.0.0.1:{PORT + 1}"
 c.JupyterHub.hub_ip = network.attrs["IPAM"]["Config"][0]["Gateway"]
 c.JupyterHub.hub_port = PORT + 2
 
-# Who may log in. Replace this part for a class, because here each student can use another's name
+# The login. Replace this part for a class, because here each student can use another's name
 c.JupyterHub.authenticator_class = "shared-password"
 c.SharedPasswordAuthenticator.user_password = Path("password").read_text().strip()
 c.Authenticator.allowed_users = {f"student{number}" for number in range(1, 61)}

@@ -9,7 +9,7 @@ export PGHC_HUB_NAME=${PGHC_HUB_NAME:-pghc-class} PGHC_HUB_PORT=${PGHC_HUB_PORT:
 state=${XDG_STATE_HOME:-$HOME/.local/state}/pghc-hub/$PGHC_HUB_NAME
 mark=pghc.hub=$PGHC_HUB_NAME
 
-# Whatever ends the hub, its containers and its proxy must not stay. Standard input is a pipe that closes with this script
+# The containers and the proxy must end with the hub, even a killed one. Standard input is a pipe that closes with this script
 remove_all() {
   trap '' INT TERM HUP
   local hub='' containers

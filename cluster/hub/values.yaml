@@ -2,7 +2,7 @@
 hub:
   config:
     JupyterHub:
-      authenticator_class: shared-password # admits nobody without a password. Put your university's login in its place
+      authenticator_class: shared-password # refuses every login until it has a password. Put your university's login in its place
 singleuser:
   image:
     name: registry.example.org/pghc-lab # where you have pushed the image

@@ -34,7 +34,8 @@ class LessonFiles(AsyncLargeFileManager):
     async def _living_widgets(self, path: str) -> Collection[str] | None:
         """The ids of the widgets in the kernel of this notebook. None if a kernel runs, but does not say."""
         server: Any = self.parent
-        for session in await server.session_manager.list_sessions():
+        sessions = await server.session_manager.list_sessions() if server else []
+        for session in sessions:
             if session["path"].lstrip("/") == path.lstrip("/"):
                 return await _ask_for_widgets(server.kernel_manager.get_kernel(session["kernel"]["id"]))
         return ()

@@ -22,7 +22,8 @@ class Presence:
     def __init__(self, need: Callable[[bool], None]) -> None:
         self._need = need
         self._view_until = 0.0
-        self._shell: Any = get_ipython()
+        shell: Any = get_ipython()
+        self._shell = shell
         self._cell_runs = self._shell is not None  # the cell that makes the widget
         self._had_view = False  # when the running cell began, or since
         self._timer: threading.Timer | None = None

@@ -1,4 +1,4 @@
-"""What a script of cluster/ is told when `pghc` or a notebook runs it. The script is a stand-in."""
+"""A script of cluster/ learns that a progress line shows its steps. The script is a stand-in."""
 
 from pghc.cluster.kubernetes import programs
 from tests.helpers.scripted import WAIT, Machine
