@@ -26,7 +26,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     places = [pytest.param("embedded")]
     if not metafunc.definition.get_closest_marker("exhaustive"):  # those repeat a lesson's cells
         marks = [pytest.mark.kind]
-        if metafunc.module.LESSON != ON_KIND_IN_CI:
+        if metafunc.module.LESSON != ON_KIND_IN_CI or metafunc.definition.get_closest_marker("slow"):
             marks.append(pytest.mark.exhaustive)
         places.append(pytest.param("kind", marks=marks))
     metafunc.parametrize("lesson", places, indirect=True, scope="module")
