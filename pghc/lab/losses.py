@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from pghc.cluster import Backend, CanKill
 from pghc.errors import BadInput, Behind, PghcError
+from pghc.lab._faults import LabFaults
 from pghc.plumbing._lifetime import polls
 from pghc.plumbing.arguments import remaining
 from pghc.plumbing.reader import Reader
@@ -37,8 +38,7 @@ def replicas_away(backend: Backend, region: str) -> Iterator[None]:
     wait_for_replicas(view, replicas)
     with ExitStack() as stack:
         for replica in replicas:
-            stack.callback(backend.start, replica)
-            backend.kill(replica)
+            stack.enter_context(LabFaults(backend).kill(replica))
         yield
 
 
