@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -51,8 +52,11 @@ def in_kernel(notebook: Path, directory: Path, backend: Backend) -> Iterator[Tes
 
 def _text_of(cell: Any) -> str:
     texts = []
-    for output in cell.outputs:
-        texts += [output["text"]] if output.output_type == "stream" else [output.data.get("text/plain", "")]
+    for is_printed, outputs in groupby(cell.outputs, lambda output: output.output_type == "stream"):
+        if is_printed:  # a kernel may send one line in several pieces
+            texts.append("".join(output["text"] for output in outputs))
+        else:
+            texts += [output.data.get("text/plain", "") for output in outputs]
     return "\n".join(texts).replace("\r", "")  # a shell command writes to a terminal
 
 
