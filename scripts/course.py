@@ -2,12 +2,14 @@
 
 Each lesson becomes an assignment with its model solutions between nbgrader's markers, so that students do not get them.
 Each written question gets a cell for its answer, which the teacher marks.
+The project in scripts/project becomes one more assignment. It has no solution.
 Files that are already in the directory belong to the teacher and stay as they are.
 """
 
 from __future__ import annotations
 
 import re
+import shutil
 import sys
 from pathlib import Path
 
@@ -18,6 +20,7 @@ from pghc.cli._folding import fold
 
 ROOT = Path(__file__).resolve().parent.parent
 LESSONS = ROOT / "notebooks"
+PROJECT = ROOT / "scripts/project"
 ANSWERS = LESSONS / "solutions/answers.md"
 QUESTIONS = "## Questions\n"
 POINTS_PER_QUESTION = 1
@@ -36,6 +39,11 @@ c.IgnorePattern.enabled = True
 c.IgnorePattern.pattern = "."
 # A copied or damaged cell does not stop the grading
 c.Autograde.sanitize_preprocessors.prepend(["pghc.cli._grading.RestoreMetadata"])
+# The project is also handed in as alice_raft.py, which the starter file must not replace
+c.Autograde.exclude_overwriting = {"project-raft": ["raft.py"]}
+c.FileNameCollectorPlugin.valid_ext = [".ipynb", ".py"]
+files = r"[0-9][0-9]-[^/.]+|project-raft|raft[.]py$"
+c.FileNameCollectorPlugin.named_regexp = rf".*/(?P<student_id>[^/]+)_(?P<file_id>{files})"
 """
 
 
@@ -103,9 +111,10 @@ def main() -> int:
     course = Path(sys.argv[1])
     course.mkdir(parents=True, exist_ok=True)
     configuration = course / "nbgrader_config.py"
-    if not configuration.exists() or configuration.read_text() == CONFIGURATION:  # that of a released version
+    old = configuration.read_text() if configuration.exists() else CONFIGURATION
+    if old.startswith(CONFIGURATION) and (CONFIGURATION + GRADING).startswith(old):  # an earlier version has made it
         configuration.write_text(CONFIGURATION + GRADING)
-    elif "RestoreMetadata" not in configuration.read_text():
+    elif "RestoreMetadata" not in old or "exclude_overwriting" not in old:
         sys.stdout.write(f"You have changed {configuration}, so it was kept. Add these lines to it:\n\n{GRADING}\n")
     made = 0
     for lesson in sorted(LESSONS.glob("[0-9]-*/*.ipynb")):
@@ -114,6 +123,9 @@ def main() -> int:
             assignment.parent.mkdir(parents=True, exist_ok=True)
             nbformat.write(source(lesson), assignment)
             made += 1
+    if not (project := course / "source/project-raft").exists():
+        shutil.copytree(PROJECT, project, ignore=shutil.ignore_patterns("__pycache__", ".*"))
+        made += 1
     sys.stdout.write(f"Made {made} assignments in {course}. Next, in there: nbgrader generate_assignment NN-....\n")
     return 0
 

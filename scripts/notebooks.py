@@ -55,6 +55,7 @@ def store(notebook: nbformat.NotebookNode, path: Path) -> None:
     for cell in notebook.cells:  # progress lines are not worth storing
         if cell.cell_type == "code":
             cell.outputs = [output for output in cell.outputs if output.get("name") != "stderr"]
+            cell.outputs = [output for output in cell.outputs if output.get("data") != {}]  # a line of progress
             for output in cell.outputs:  # without its kernel a widget is dead, and its text is shown instead
                 output.get("data", {}).pop("application/vnd.jupyter.widget-view+json", None)
     notebook.metadata["language_info"] = {"name": "python"}

@@ -6,11 +6,15 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from contextvars import copy_context
+from uuid import uuid4
 
 from pghc.cluster import Progress
 from pghc.lab._extras import current_shell
 
 TICK_SECONDS = 1.0
+#: Shorter work needs no line of progress.
+LONG_SECONDS = 2.0
 
 
 @contextmanager
@@ -43,8 +47,7 @@ def with_clock(tell: Progress, work: str) -> Iterator[Progress]:
 
     def show() -> None:
         with telling:
-            minutes, seconds = divmod(int(time.monotonic() - began), 60)
-            tell(f"{work} ({minutes}:{seconds:02}): {step}")
+            tell(f"{work} ({_time_since(began)}): {step}")
 
     def next_step(text: str) -> None:
         nonlocal step
@@ -62,3 +65,43 @@ def with_clock(tell: Progress, work: str) -> Iterator[Progress]:
     finally:
         has_ended.set()
         clock.join(10 * TICK_SECONDS)
+
+
+@contextmanager
+def if_long(work: str) -> Iterator[Progress]:
+    """A line that appears if the block takes long, and vanishes at its end. Its steps may be many and short."""
+    shell = current_shell()
+    if getattr(shell, "kernel", None) is None:
+        yield lambda _: None
+        return
+    began = time.monotonic()
+    step = ""
+    has_ended = threading.Event()
+    place = {"display_id": uuid4().hex}
+
+    def next_step(text: str) -> None:
+        nonlocal step
+        step = f": {text}"
+
+    def tick() -> None:
+        is_shown = False
+        while not has_ended.wait(TICK_SECONDS if is_shown else LONG_SECONDS):
+            text = f"{work} ({_time_since(began)}){step}"
+            shell.display_pub.publish({"text/plain": text}, transient=place, update=is_shown)
+            is_shown = True
+        if is_shown:
+            shell.display_pub.publish({}, transient=place, update=True)
+
+    # The context tells the kernel to which cell the line belongs
+    clock = threading.Thread(target=copy_context().run, args=[tick], name="progress clock", daemon=True)
+    clock.start()
+    try:
+        yield next_step
+    finally:
+        has_ended.set()
+        clock.join(10 * TICK_SECONDS)
+
+
+def _time_since(began: float) -> str:
+    minutes, seconds = divmod(int(time.monotonic() - began), 60)
+    return f"{minutes}:{seconds:02}"

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-import dis
 import inspect
 import sys
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path
 from textwrap import dedent
-from types import CodeType, FunctionType, ModuleType
+from types import FunctionType, ModuleType
 from typing import Any, TypeVar, cast
 
 from IPython.display import Code
 
 from pghc.errors import BadInput
-from pghc.lab.checking import _is_missing, _stand_ins
+from pghc.lab._versions import newest
+from pghc.lab._versions.parts import global_names
+from pghc.lab.checking import _is_missing, _stand_ins, _was_red
 
 __all__ = ["or_model", "take_home"]
 
@@ -24,10 +25,21 @@ T = TypeVar("T")
 #: The model solutions in a built package (see setup.py), and in a checkout.
 _SOLUTIONS = [Path(__file__).parents[up] / "notebooks/solutions" for up in (1, 2)]
 
+RED = "The check of your answer was red. The lesson continues with that answer, so results may differ from the text.\n"
+
 
 def or_model(answer: T, exercise: str) -> T:
-    """The reader's ``answer``. While it is unwritten, the model solution of ``exercise``, such as "04-wait"."""
+    """The reader's ``answer``. While it is unwritten, the model solution of ``exercise``, such as "04-wait".
+
+    It says so if the lesson continues with the model solution, or with an answer whose check was red.
+    """
+    try:
+        answer = newest(answer)
+    except BadInput as error:
+        sys.stdout.write(f"The lesson continues with an older version of your answer. {error}\n")
     if not _is_missing(answer):
+        if _was_red(answer):
+            sys.stdout.write(RED)
         return answer
     files = [file for folder in _SOLUTIONS if (file := folder / f"{exercise}.py").exists()]
     if not files:
@@ -90,7 +102,8 @@ class _Module:
 
     def _add_function(self, function: FunctionType) -> None:
         source = dedent(inspect.getsource(function))
-        for name in _global_names(source):
+        # The whole definition, because its decorators and defaults may read names, too
+        for name in global_names(compile(source, "<your function>", "exec")):
             if name in function.__globals__:
                 self.add(name, function.__globals__[name])
         self._definitions.append(source)
@@ -98,16 +111,6 @@ class _Module:
     def text(self) -> str:
         imports = sorted(self._imports, key=lambda line: (line.startswith("from"), line))
         return "\n\n".join(["\n".join(imports) + "\n", *self._definitions])
-
-
-def _global_names(source: str) -> list[str]:
-    """The global names that a function reads, also in its decorators, its defaults and its inner functions."""
-    names: list[str] = []
-    codes = [compile(source, "<your function>", "exec")]
-    for code in codes:
-        names += [each.argval for each in dis.get_instructions(code) if each.opname in ("LOAD_GLOBAL", "LOAD_NAME")]
-        codes += [each for each in code.co_consts if isinstance(each, CodeType)]
-    return names
 
 
 def _home(name: str, value: object) -> str | None:

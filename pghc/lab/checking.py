@@ -6,45 +6,65 @@ import ast
 import html
 import inspect
 import re
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
 from functools import wraps
 from textwrap import dedent
 from types import FunctionType
 from typing import TYPE_CHECKING, ParamSpec
 
-from pghc.errors import PghcError, raised
+from pghc.errors import BadInput, PghcError, raised
+from pghc.lab import _progress
 from pghc.lab._endless import Endless, stopping_endless
 from pghc.lab._pods import without_notes
-from pghc.lab._printing import is_graded, short_output
+from pghc.lab._printing import excerpt, held_back, is_graded
+from pghc.lab._versions import newest
 from pghc.lab.threads import Stuck
 
 if TYPE_CHECKING:  # most checks draw nothing, and matplotlib takes a second to import
+    import pandas as pd
+
+    from pghc.lab._raft.trace import Trace
     from pghc.lab.plots import Plot
 
 P = ParamSpec("P")
 
 UNANSWERED = "There is no answer yet: write one into the cell above, run it, and run this one again."
+PRINTS_HIDDEN = "A check shows what your answer prints only for a case that fails."
+PRINTED = "In this case, your answer printed:"
 
 #: The model solutions that `or_model` has put in the place of missing answers.
 _stand_ins: list[object] = []
+#: By their id, the answers whose last check was red.
+_red: dict[int, object] = {}
 
 
 class Wrong(Exception):
     """An answer to an exercise is wrong. The text says why, and ``picture`` shows the run of the answer."""
 
-    def __init__(self, text: str = "", picture: Plot | None = None) -> None:
+    def __init__(self, text: str = "", picture: Plot | None = None, *, trace: Trace | None = None) -> None:
         super().__init__(text)
         self.picture = picture
+        self.trace = trace
 
 
 @dataclass(frozen=True)
 class Result:
-    """The result of a check, which is true only if green. ``passed``: None while there is no answer yet."""
+    """The result of a check, which is true only if green.
+
+    ``passed``: None while there is no answer yet. ``printed``: what the answer printed in the case that failed.
+    """
 
     passed: bool | None
     text: str
     picture: Plot | None = None
+    printed: str = field(default="", kw_only=True)
+    _trace: Trace | None = field(default=None, kw_only=True)
+
+    @property
+    def trace(self) -> pd.DataFrame | None:
+        """Of a red simulation, a row for each call of a server in the run that is shown. Otherwise None."""
+        return self._trace.frame() if self._trace else None
 
     @property
     def colour(self) -> str:
@@ -54,16 +74,28 @@ class Result:
         return self.passed is True
 
     def __repr__(self) -> str:
-        figure = f"\nYour run: {self.picture.alt}" if self.picture else ""
-        return f"{self.colour.upper()}: {self.text}{figure}"
+        parts = [f"{self.colour.upper()}: {self.text}"]
+        if self.printed:
+            parts += [PRINTED, excerpt(self.printed)]
+        if self.picture:
+            parts.append(f"Your run: {self.picture.alt}")
+        if self._trace:
+            parts.append(self._trace.text())
+        return "\n".join(parts)
 
     def _repr_html_(self) -> str:
         ink = {True: "#009E73", False: "#D55E00", None: "#8C8C8C"}[self.passed]
         mark = {True: "✓ green", False: "✗ red", None: "– not answered yet"}[self.passed]
-        picture = f"<br>{self.picture.html()}" if self.picture else ""
+        evidence = ""
+        if self.printed:
+            evidence += f"<br>{PRINTED}<pre>{html.escape(excerpt(self.printed))}</pre>"
+        if self.picture:
+            evidence += f"<br>{self.picture.html()}"
+        if self._trace:
+            evidence += self._trace.html()
         return (
             f'<div style="border-left: 6px solid {ink}; padding: 4px 12px"><b style="color: {ink}">{mark}</b><br>'
-            f'<span style="white-space: pre-wrap">{html.escape(self.text)}</span>{picture}</div>'
+            f'<span style="white-space: pre-wrap">{html.escape(self.text)}</span>{evidence}</div>'
         )
 
 
@@ -104,27 +136,62 @@ def checker(examine: Callable[P, str]) -> Callable[P, Result]:
     answer raises AssertionError, because nbgrader gives points for cells without an error.
     """
 
+    def examine_if_answered(*args: P.args, **kwargs: P.kwargs) -> str:
+        if any(argument is None for argument in args) or any(map(_is_missing, [*args, *kwargs.values()])):
+            raise NotImplementedError
+        return examine(*args, **kwargs)
+
     @wraps(examine)
     def run(*args: P.args, **kwargs: P.kwargs) -> Result:
-        if any(argument is None for argument in args) or any(map(_is_missing, [*args, *kwargs.values()])):
-            result = Result(None, UNANSWERED)
-        else:
-            result = _attempt(lambda: examine(*args, **kwargs), [*args, *kwargs.values()])
+        result = _attempt(examine_if_answered, args, kwargs, remember=True)
         if not result and is_graded():
-            raise AssertionError(result.text)
+            raise AssertionError(f"{result.text}\n{excerpt(result.printed)}".strip())
         return result
 
     return run
 
 
-def _attempt(examine: Callable[[], str], answers: list[object]) -> Result:
+def _attempt(
+    examine: Callable[..., str], args: Iterable[object], kwargs: dict[str, object], *, remember: bool = False
+) -> Result:
+    """Examine the newest version of each argument. ``remember``: for `or_model`, which warns of a red answer."""
     try:
-        with short_output(), without_notes(), stopping_endless(answers):
+        args = [newest(argument) for argument in args]
+        kwargs = {name: newest(argument) for name, argument in kwargs.items()}
+    except BadInput as outdated:
+        return Result(False, f"Your answer was not checked: {outdated}")
+    answers = [*args, *kwargs.values()]
+    with _progress.if_long("checking") as tell, held_back(tell) as output, without_notes():
+        result = _result_of(lambda: examine(*args, **kwargs), answers)
+    if remember:
+        _remember(answers, result)
+    if result.passed is False:
+        return replace(result, printed=output.text())
+    if result.passed and output.was_used:
+        return replace(result, text=f"{result.text}\n{PRINTS_HIDDEN}")
+    return result
+
+
+def _remember(answers: list[object], result: Result) -> None:
+    for answer in answers:
+        if result.passed is False:
+            _red[id(answer)] = answer
+        else:
+            _red.pop(id(answer), None)
+
+
+def _was_red(answer: object) -> bool:
+    return id(answer) in _red
+
+
+def _result_of(examine: Callable[[], str], answers: list[object]) -> Result:
+    try:
+        with stopping_endless(answers):
             return Result(True, examine())
     except NotImplementedError:
         return Result(None, UNANSWERED)
     except Wrong as wrong:
-        return Result(False, str(wrong), wrong.picture)
+        return Result(False, str(wrong), wrong.picture, _trace=wrong.trace)
     except (Stuck, Endless) as stuck:
         return Result(False, f"Your answer never ends: {stuck}")
     except PghcError as error:  # of the cluster: a run counts those of the answer

@@ -14,6 +14,7 @@ from numbers import Integral
 from kazoo.exceptions import ConnectionLoss, SessionExpiredError
 
 from pghc.errors import raised
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong
 from pghc.lab.database import Database
 from pghc.lab.interruptions import Client, Interruption
@@ -51,6 +52,7 @@ class Trials:
         self._function = function
         self._examine = examine
         self._ids = (f"request-{n}" for n in count(1))
+        self._trials = count(1)
         self._story: list[str] = []
         #: Each pair of a request id and a number that was returned
         self.answers: set[tuple[str, int]] = set()
@@ -129,6 +131,7 @@ class Trials:
     @contextmanager
     def _trial(self) -> Iterator[None]:
         self._story = []
+        new_case(f"trial {next(self._trials)}")
         try:
             yield
             numbers = {number for _, number in self.answers}

@@ -56,7 +56,7 @@ def _text_of(cell: Any) -> str:
         if is_printed:  # a kernel may send one line in several pieces
             texts.append("".join(output["text"] for output in outputs))
         else:
-            texts += [output.data.get("text/plain", "") for output in outputs]
+            texts += [output.data.get("text/plain", "") for output in outputs if output.data]  # not a line of progress
     return "\n".join(texts).replace("\r", "")  # a shell command writes to a terminal
 
 

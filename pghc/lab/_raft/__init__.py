@@ -1,4 +1,4 @@
-"""The search of lesson 15, the simulation of lesson 16, and their processes. The lessons have the server.
+"""The search of lesson 15, the simulation of lesson 16 and the project, and their processes. None has a server.
 
 This log is for teaching, and nothing else in the package uses it.
 
@@ -10,7 +10,15 @@ This log is for teaching, and nothing else in the package uses it.
 ``world``      whole servers in one thread, and what each step does to them
 ``judge``      the promises that these servers must keep
 ``simulation`` plays a run, and shrinks one that fails
+``trial``      plays many seeds, and explains the first failure
+``invariants`` the paper's invariants, for ``strict=True``
+``layout``     reads a reader's log, whatever its form
+``recording``  a world that records each call of a failed run
+``attributes`` copies a server's state for it
+``damage``     finds the first of these calls that does what Raft forbids
 ``story``      tells that run, step by step
+``trace``      its calls, as a DataFrame and for reading
+``describing`` one call in few words
 ``devices``    the disks and the clock of lesson 16's server
 ``moments``    what a figure shows of the servers
 ``figure``     draws their logs, moment by moment

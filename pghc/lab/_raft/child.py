@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import pickle
 import shutil
+import sys
 import threading
 import time
 import traceback
@@ -21,13 +22,20 @@ from pghc.lab._raft.devices import Clock, FileDisk
 from pghc.workload.channel import Channel, end_process, to_parent
 
 
+class Code(NamedTuple):
+    """The reader's class and rules. ``folders``: those of the reader's files, from which a method may import."""
+
+    pickled: bytes
+    folders: list[str]
+
+
 class Job(NamedTuple):
-    """``code``: the lesson's class and the rules, pickled. ``folder``: the disks of all three servers."""
+    """``folder``: the disks of all three servers."""
 
     name: str
     others: list[str]
     folder: Path
-    code: bytes
+    code: Code
 
 
 def main() -> None:
@@ -57,16 +65,18 @@ def _serve(job: Job, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> 
     def network(receiver: str, message: object) -> None:
         channel.send(("message", receiver, json.dumps(message)))
 
-    kind, rules = pickle.loads(job.code)  # noqa: S301 (from the parent process, through a pipe)
+    sys.path += job.code.folders
+    kind, rules = pickle.loads(job.code.pickled)  # noqa: S301 (from the parent process, through a pipe)
     file = job.folder / f"{job.name}.json"
     if rules is None:
         server = kind(job.name, job.others, network, FileDisk(file), Clock(time.monotonic))
     else:
         server = kind(job.name, job.others, network, file, rules)
-    committed = []
+    committed: list[Any] = []
     while True:
-        if server.role == "leader":
-            committed = server.log[: server.commit]
+        log = _log_of(server)
+        if server.role == "leader" and log:
+            committed = log[: getattr(server, "commit", 0)]
         try:
             order = orders.get(timeout=max(server.alarm - time.monotonic(), 0))
         except Empty:
@@ -77,7 +87,13 @@ def _serve(job: Job, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> 
             case ("message", sender, text):
                 server.on_message(sender, **json.loads(text))
             case ("report",):
-                channel.send(("report", (server.role, server.term, server.log, committed)))
+                channel.send(("report", (server.role, server.term, log, committed)))
+
+
+def _log_of(server: Any) -> list[Any]:
+    """Only figures and `settle` need it, so a log of another form than the lessons' counts as empty."""
+    log = getattr(server, "log", None)
+    return log if isinstance(log, list) and log and isinstance(log[0], dict) else []
 
 
 if __name__ == "__main__":

@@ -7,8 +7,10 @@ mistake that needs a longer log than it has, a blank entry, or one request in tw
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 from itertools import combinations_with_replacement, product
 
+from pghc.lab._printing import one_case
 from pghc.lab._raft import rules as raft
 from pghc.lab._raft.rules import BLANK, Entry, Log, Rules, entry, given, last_term, on_quorum, show
 from pghc.lab._raft.search import TERMS
@@ -21,18 +23,23 @@ _NOT_FOUND = "The search finds no lost entry, but"
 
 def votes(rules: Rules) -> None:
     pairs = [*_pairs(), *product(_long_logs(), _long_logs())]
+    may_vote = cache(rules.may_vote)
     for mine, theirs in pairs:
-        if not rules.may_vote(mine, theirs) and not rules.may_vote(theirs, mine):
+        if not may_vote(mine, theirs) and not may_vote(theirs, mine):
+            with one_case():  # for what these two calls print
+                rules.may_vote(mine, theirs)
+                rules.may_vote(theirs, mine)
             logs = f"Two servers have the logs {show(mine)} and {show(theirs)}, and the third is down."
             raise Wrong(f"Liveness is broken. {logs} Neither votes for the other, so there is never a leader.")
     for mine, theirs in pairs:
-        if rules.may_vote(mine, theirs) and not raft.may_vote(mine, theirs):
+        if may_vote(mine, theirs) and not raft.may_vote(mine, theirs):
+            rules.may_vote(mine, theirs)  # for what it prints
             vote = f"for {given(mine=mine, theirs=theirs)} you vote"
             raise Wrong(f"{_NOT_FOUND} {vote}. The candidate lacks your last entry, which may be committed.")
 
 
 def messages(rules: Rules) -> None:
-    for log, before, term_before, entries in _messages():
+    for log, before, term_before, entries in dict.fromkeys(_messages()):
         found = rules.receive(log, before, term_before, entries)
         expected = raft.receive(log, before, term_before, entries)
         if found == expected:
@@ -53,7 +60,7 @@ def messages(rules: Rules) -> None:
 
 
 def commits(rules: Rules) -> None:
-    for log, term, copies in _counts():
+    for log, term, copies in dict.fromkeys(_counts()):
         found = rules.committed(log, term, copies)
         arguments = given(log=log, term=term, copies=list(copies))
         if found < (least := raft.committed(log, term, copies)):

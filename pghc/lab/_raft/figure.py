@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import ceil
+from math import inf
 from textwrap import fill
+from typing import NamedTuple
 
 from matplotlib.axes import Axes
 from matplotlib.patches import Patch, Rectangle
@@ -17,28 +18,92 @@ from pghc.lab.plots.base import Plot
 
 #: By term. Each box also names its term, so the colour is only a help.
 _TINTS = ("#CFE6F5", "#FBE7B5", "#CDEBDD", "#EFD5E4", "#E3E3E3")
-#: Widths in inches: of the figure, of a box, and of the names to the left of the boxes.
-_FIGURE, _BOX, _NAMES = 9.0, 0.62, 1.3
-_ROW_INCHES, _LINE_INCHES = 0.44, 0.15
+#: Widths in inches: of the figure, and of the names to the left of the boxes.
+_FIGURE, _NAMES = 9.0, 1.3
+_LINE_INCHES = 0.15
 
 
-def logs(moments: Sequence[Moment], heading: str) -> Plot:
-    longest = max(len(server.log) for moment in moments for server in moment.servers)
-    columns = min(max(int(_FIGURE / (_NAMES + _BOX * max(longest, 2) + 0.2)), 1), len(moments))
-    rows = ceil(len(moments) / columns)
+class Sizes(NamedTuple):
+    """Of a box and of a server's row, in inches. ``positions``: how many a panel shows. ``height``: of the figure."""
+
+    box: float
+    row: float
+    positions: float = inf
+    height: float = inf
+
+
+ROOMY = Sizes(0.62, 0.44)
+#: A simulated run may be long, and its figure must fit on two screens.
+COMPACT = Sizes(0.495, 0.38, positions=6, height=16.0)
+
+
+def logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> Plot:
+    """If the moments need more than the height of ``sizes``, only the text alternative has all of them."""
+    moments = [moment._replace(label=moment.label or str(number)) for number, moment in enumerate(moments, 1)]
+    alt = " ".join(f"{moment.label}. {moment}" for moment in moments)
+    width = int(min(max(len(server.log) for moment in moments for server in moment.servers), sizes.positions))
+    columns = min(max(int(_FIGURE / (_NAMES + sizes.box * max(width, 2) + 0.2)), 1), len(moments))
     inches = _FIGURE / columns
-    titles = [fill(f"{number}.  {moment.text}", int(13 * inches)) for number, moment in enumerate(moments, 1)]
-    lines = max(2, *(len(title.splitlines()) for title in titles))
     size = len(moments[0].servers)
-    plot = Plot(_FIGURE, 0.9 + rows * (size * _ROW_INCHES + 0.35 + lines * _LINE_INCHES))
-    panels = plot.subplots(rows, columns, squeeze=False).flatten()
+
+    def row_heights(shown: Sequence[Moment]) -> list[float]:
+        heights = []
+        for first in range(0, len(shown), columns):
+            lines = [len(_title(moment, inches).splitlines()) for moment in shown[first : first + columns]]
+            heights.append(size * sizes.row + 0.35 + max(2, *lines) * _LINE_INCHES)
+        return heights
+
+    shown = list(moments)
+    while 0.9 + sum(row_heights(shown)) > sizes.height and len(shown) > 2:
+        shown.pop(_least_needed(shown))
+    heights = row_heights(shown)
+    plot = Plot(_FIGURE, 0.9 + sum(heights))
+    panels = plot.subplots(len(heights), columns, squeeze=False).flatten()
     for axes in panels:
         axes.set_axis_off()
-    for axes, moment, title in zip(panels, moments, titles, strict=False):
-        axes.set_xlim(-_NAMES / _BOX, max((inches - _NAMES) / _BOX - 0.3, longest + 0.1))
+    left = -_NAMES / sizes.box
+    for axes, moment in zip(panels, shown, strict=False):
+        axes.set_xlim(left, max((inches - _NAMES) / sizes.box - 0.3, width + 0.1))
         axes.set_ylim(size - 0.4, -0.55)
-        axes.set_title(title, loc="left", fontsize=9, color=INK)
-        _panel(axes, moment)
+        axes.set_title(_title(moment, inches), loc="left", fontsize=9, color=RED if moment.damage else INK)
+        _panel(axes, moment, left, _positions(moment, width))
+    _legend(plot, shown)
+    if len(shown) < len(moments):
+        heading += f" ({len(shown)} of {len(moments)} panels; the trace has every step)"
+    return plot.state(heading, alt)
+
+
+def _title(moment: Moment, inches: float) -> str:
+    parts = filter(None, [f"{moment.label}.  {moment.text}", moment.damage])
+    return "\n".join(fill(part, int(13 * inches)) for part in parts)
+
+
+def _least_needed(moments: Sequence[Moment]) -> int:
+    """The index of the moment to leave out: far from the damage, without an election, and at best without change."""
+    marked = [index for index, moment in enumerate(moments) if moment.damage]
+    needed = [*marked, len(moments) - 1]
+
+    def worth(index: int) -> tuple[int, bool, bool, int]:
+        distance = min(abs(index - each) for each in needed)
+        before = moments[index - 1].servers if index else ()
+        now = moments[index].servers
+        return max(2 - distance, 0), bool(_leaders(now) - _leaders(before)), now != before, -distance
+
+    return min(range(len(moments)), key=worth)
+
+
+def _leaders(servers: Sequence[Shown]) -> set[tuple[str, int]]:
+    return {(server.name, server.term) for server in servers if server.role == "leader"}
+
+
+def _positions(moment: Moment, count: int) -> range:
+    """Those that the panel shows: the last ones, unless a lost entry is further back."""
+    longest = max(len(server.log) for server in moment.servers)
+    first = min([max(longest - count + 1, 1), *(position for _, position in moment.lost)])
+    return range(first, first + max(count, 1))
+
+
+def _legend(plot: Plot, moments: Sequence[Moment]) -> None:
     marks = [
         Patch(facecolor="white", edgecolor=GREY, label="entry"),
         Patch(facecolor="white", edgecolor=INK, linewidth=2.2, label="committed entry"),
@@ -47,34 +112,44 @@ def logs(moments: Sequence[Moment], heading: str) -> Plot:
         label = "a committed entry is missing here"
         marks.append(Patch(facecolor="white", edgecolor=RED, linewidth=2.2, linestyle="--", label=label))
     legend_below(plot, handles=marks, ncols=len(marks))
-    return plot.state(heading, " ".join(f"{number}. {moment}" for number, moment in enumerate(moments, 1)))
 
 
-def _panel(axes: Axes, moment: Moment) -> None:
+def _panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
+    if moment.damage:
+        axes.add_patch(Rectangle((0, 0), 1, 1, transform=axes.transAxes, color=RED, alpha=0.09, linewidth=0, zorder=0))
     for row, server in enumerate(moment.servers):
-        _name(axes, row, server)
+        _name(axes, left, row, server)
         axes.plot([-0.04, -0.04], [row - 0.42, row + 0.42], color=GREY, linewidth=0.8)
-        for index, entry in enumerate(server.log):
-            _box(axes, index, row, entry, committed=(index + 1, entry) in moment.committed)
+        for position, entry in enumerate(server.log, 1):
+            if position in positions:
+                _box(axes, positions.index(position), row, entry, committed=(position, entry) in moment.committed)
+    longest = max(len(server.log) for server in moment.servers)
+    if longest > len(positions):
+        note = f"positions {positions[0]} to {min(positions[-1], longest)} of {longest}"
+        axes.text(0.06, len(moment.servers) - 0.5, note, va="top", fontsize=7, color="#666666")
     if moment.message:
         source, target = moment.message
         bend = 0.4 / (target - source)
         style = {"arrowstyle": "-|>", "color": INK, "connectionstyle": f"arc3,rad={bend}"}
         axes.annotate("", (-0.15, target), (-0.15, source), arrowprops=style)
     for row, position in moment.lost:
-        corner = (position - 1, row - 0.48)
+        corner = (position - positions[0], row - 0.48)
         axes.add_patch(Rectangle(corner, 1, 0.96, fill=False, edgecolor=RED, linewidth=2.4, linestyle="--", zorder=4))
 
 
-def _name(axes: Axes, row: int, server: Shown) -> None:
-    left = -_NAMES / _BOX
+def _name(axes: Axes, left: float, row: int, server: Shown) -> None:
     leads = server.role.startswith("leader")
     colour = GREY if server.role == "dead" else INK
     axes.text(left, row - 0.02, server.name, fontsize=9, color=colour, fontweight="bold" if leads else "normal")
+    if server.vote:
+        axes.text(left + 0.35, row - 0.02, f"voted for {server.vote}", fontsize=7, color="#666666")
     axes.text(left, row + 0.08, server.state, fontsize=7, va="top", color=INK if leads else "#666666")
 
 
 def _box(axes: Axes, index: int, row: int, entry: Entry, *, committed: bool) -> None:
+    if not entry.request:
+        axes.text(index + 0.5, row, "snap-\nshot", ha="center", va="center", fontsize=7, color="#666666")
+        return
     tint = _TINTS[(entry.term - 1) % len(_TINTS)]
     edge, width = (INK, 2.2) if committed else (GREY, 0.8)
     axes.add_patch(Rectangle((index + 0.06, row - 0.4), 0.88, 0.8, facecolor=tint, edgecolor=edge, linewidth=width))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 Invariant = Callable[[list[Any]], object]
@@ -16,12 +16,24 @@ class Broken(Exception):
     def __init__(self, kind: str, detail: str) -> None:
         super().__init__(f"{kind}: {detail}")
         self.kind = kind
+        self.detail = detail
+
+
+class Rule:
+    """A further demand on the servers of one run. Its methods raise `Broken`."""
+
+    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
+        """``has_sent``: in this call, the server has sent a message to another server."""
+
+    def after_restart(self, name: str, server: Any) -> None:
+        """Also after its first start."""
 
 
 class Judge:
     """Its methods raise `Broken`."""
 
-    def __init__(self, invariant: Invariant | None) -> None:
+    def __init__(self, invariant: Invariant | None, rules: Sequence[Rule] = ()) -> None:
+        self.rules = rules
         self.requests: list[str] = []
         self.reads: list[str] = []
         self.numbers: dict[str, int] = {}

@@ -13,6 +13,7 @@ class Shown(NamedTuple):
     role: str
     term: int
     log: Log
+    vote: str | None = None
 
     @property
     def state(self) -> str:
@@ -23,7 +24,8 @@ class Moment(NamedTuple):
     """Servers are given by their index, and positions count from 1.
 
     ``committed``: positions with their entries. ``message``: from which server to which. ``lost``: each server and
-    position where a committed entry is missing.
+    position where a committed entry is missing. ``label``: in place of the moment's number. ``damage``: what goes
+    wrong in it.
     """
 
     text: str
@@ -31,10 +33,12 @@ class Moment(NamedTuple):
     committed: Collection[tuple[int, Entry]]
     message: tuple[int, int] | None = None
     lost: Sequence[tuple[int, int]] = ()
+    label: str = ""
+    damage: str = ""
 
     def __str__(self) -> str:
         logs = "; ".join(f"{server.name} {show(server.log)}" for server in self.servers)
-        return f"{self.text}: {logs}."
+        return f"{self.text}: {logs}." + (f" {self.damage}." if self.damage else "")
 
 
 def loss(entry: Entry, position: int, leader: Shown) -> str:

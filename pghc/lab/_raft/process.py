@@ -61,7 +61,7 @@ class Process:
 
     def raise_error(self) -> None:
         if self.error:
-            raise BadInput(f"your server in {self._name} {self.error}", "Run the checks of your rules.")
+            raise BadInput(f"your server in {self._name} {self.error}", "Run the checks of your code.")
 
     def kill(self) -> None:
         self._network.detach(self._name)

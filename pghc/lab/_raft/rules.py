@@ -13,6 +13,7 @@ from numbers import Integral
 from typing import NamedTuple
 
 from pghc.errors import raised
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong
 
 #: The requests of each term, by position. They are not in alphabetical order, so that no rule can rely on that.
@@ -76,12 +77,17 @@ class Rules:
 
 
 def readers(may_vote: Answer | None = None, receive: Answer | None = None, committed: Answer | None = None) -> Rules:
-    """Rules that ask the reader's functions, once for each input. They raise `Wrong` for a result of the wrong kind."""
+    """Rules that ask the reader's functions. They raise `Wrong` for a result of the wrong kind."""
     return Rules(
         _may_vote(may_vote) if may_vote else Rules.may_vote,
         _receive(receive) if receive else Rules.receive,
         _committed(committed) if committed else Rules.committed,
     )
+
+
+def remembering(rules: Rules) -> Rules:
+    """The same rules, but each is asked only once for an input."""
+    return Rules(cache(rules.may_vote), cache(rules.receive), cache(rules.committed))
 
 
 def show(log: Log) -> str:
@@ -90,7 +96,7 @@ def show(log: Log) -> str:
     for (term, request), equal in groupby(log):
         count = len(list(equal))
         times = f"{count} × " if count > 1 else ""
-        parts.append(f"{times}{request} (term {term})")
+        parts.append(f"{times}{request} (term {term})" if request else f"{count} in a snapshot")
     return f"[{', '.join(parts)}]"
 
 
@@ -101,7 +107,6 @@ def given(**arguments: object) -> str:
 
 
 def _may_vote(answer: Answer) -> Callable[[Log, Log], bool]:
-    @cache
     def rule(mine: Log, theirs: Log) -> bool:
         result = _ask(answer, mine=mine, theirs=theirs)
         if result is None:
@@ -112,7 +117,6 @@ def _may_vote(answer: Answer) -> Callable[[Log, Log], bool]:
 
 
 def _receive(answer: Answer) -> Callable[[Log, int, int, Log], Log | None]:
-    @cache
     def rule(log: Log, before: int, term_before: int, entries: Log) -> Log | None:
         arguments = {"log": log, "before": before, "term_before": term_before, "entries": entries}
         result = _ask(answer, **arguments)
@@ -128,7 +132,6 @@ def _receive(answer: Answer) -> Callable[[Log, int, int, Log], Log | None]:
 
 
 def _committed(answer: Answer) -> Callable[[Log, int, tuple[int, ...]], int]:
-    @cache
     def rule(log: Log, term: int, copies: tuple[int, ...]) -> int:
         result = _ask(answer, log=log, term=term, copies=list(copies))
         if isinstance(result, bool) or not isinstance(result, Integral) or not 0 <= int(result) <= len(log):
@@ -143,6 +146,7 @@ def _ask(answer: Answer, /, **arguments: object) -> object:
     """The result of the reader's function. Only a follower that accepts entries may change a list: its own log."""
     logs = {name: value for name, value in arguments.items() if isinstance(value, tuple)}
     lists = {name: _as_list(log) for name, log in logs.items()}
+    new_case()
     try:
         result = answer(*(arguments | lists).values())
     except NotImplementedError:

@@ -35,11 +35,15 @@ Servers = tuple[Server, ...]
 
 
 class Step(NamedTuple):
-    """What happened, the servers afterwards, and from which server to which a message went."""
+    """What happened, the servers afterwards, and from which server to which a message went.
+
+    ``part``: the ``before``, ``term_before`` and ``entries`` of a leader's message.
+    """
 
     text: str
     servers: Servers
     message: tuple[int, int] | None = None
+    part: tuple[int, int, Log] | None = None
 
 
 class State(NamedTuple):
@@ -80,6 +84,20 @@ def search(rules: Rules) -> Searched:
     return Searched(states)
 
 
+def ask_again(run: tuple[State, ...], rules: Rules) -> None:
+    """Call the rules as this run has called them, for what they print."""
+    earlier: Servers = (Server(), Server(), Server())
+    for step, _, _ in run:
+        if step.message:
+            source, target = step.message
+            if step.part:
+                rules.receive(earlier[target].log, *step.part)
+            else:
+                rules.may_vote(earlier[source].log, earlier[target].log)
+        list(_claims(step.servers, rules))
+        earlier = step.servers
+
+
 def newest_leader(servers: Servers) -> int:
     leaders = [index for index, server in enumerate(servers) if server.copies]
     return max(leaders, key=lambda index: servers[index].term)
@@ -114,7 +132,8 @@ def _messages(servers: Servers, leader: int, follower: int, rules: Rules) -> Ite
     term, log, copies = servers[leader]
     for end in range(len(log), -1, -1):
         for before in range(end + 1):
-            stored = rules.receive(servers[follower].log, before, last_term(log[:before]), log[before:end])
+            part = (before, last_term(log[:before]), log[before:end])
+            stored = rules.receive(servers[follower].log, *part)
             if stored is None or len(stored) > ENTRIES + 1:  # a wrong rule could let a log grow without end
                 continue
             known = list(copies)
@@ -124,7 +143,7 @@ def _messages(servers: Servers, leader: int, follower: int, rules: Rules) -> Ite
             text = f"{NAMES[leader]} sends {requests} to {NAMES[follower]}"
             if before < copies[follower] and end <= copies[follower]:
                 text = f"an older message of {NAMES[leader]}, with {requests}, reaches {NAMES[follower]} late"
-            yield Step(text, _with(servers, changes), (leader, follower))
+            yield Step(text, _with(servers, changes), (leader, follower), part)
 
 
 def _claims(servers: Servers, rules: Rules) -> Iterator[Log]:

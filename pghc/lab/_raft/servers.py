@@ -5,25 +5,28 @@ from __future__ import annotations
 import json
 import pickle
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from itertools import count
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError, Unavailable
 from pghc.faults._actions import able
 from pghc.faults.injection import Faults
-from pghc.lab._raft.child import Job
+from pghc.lab._raft.child import Code, Job
 from pghc.lab._raft.client import Client
 from pghc.lab._raft.moments import Moment, Shown, loss
 from pghc.lab._raft.network import Endpoint, Network
 from pghc.lab._raft.process import PATIENCE_SECONDS, Process, Report
 from pghc.lab._raft.rules import BLANK, Entry, Log
 from pghc.lab._raft.writers import Writers
+from pghc.lab._versions import newest
+from pghc.lab._versions.files import folder_of, own_modules
 from pghc.lab.checking import unwritten
 from pghc.lab.database import Database
 from pghc.lab.threads import in_thread
@@ -51,24 +54,36 @@ def raft_servers(
     if len(lab.regions) != 3:
         what = f"this log is for three regions, and the cluster has {len(lab.regions)}"
         raise BadInput(what, "Use a cluster with the default topology.")
+    server = newest(server)
+    rules = None if rules is None else [newest(rule) for rule in rules]
     if unwritten(server):
-        raise BadInput("your server is not written yet", "Write it, or run the cell with or_model again.")
+        raise BadInput(
+            "your server is not written yet", "Write it. In a lesson, you can run the cell with or_model again."
+        )
     if any(unwritten(rule) for rule in rules or ()):
         raise BadInput("one of your rules is not written yet", "Write it, or run the cell with or_model again.")
     first = lab.topology.region(first or lab.regions[0]).name
-    code = pack((server, None if rules is None else tuple(rules)))
+    modules = {module for part in [server, *(rules or ())] for module in own_modules(part)}
+    code = Code(pack((server, rules), modules), sorted({str(folder_of(module)) for module in modules}))
     with tempfile.TemporaryDirectory(prefix="pghc-raft-") as folder, ExitStack() as stack:
         servers = Servers(lab.backend, code, Path(folder), stack)
         servers.begin(first)
         yield servers
 
 
-def pack(value: object) -> bytes:
-    """Pickle a notebook's functions and classes with their code, because another process cannot import them."""
+def pack(value: object, modules: Collection[ModuleType] = ()) -> bytes:
+    """Pickle a notebook's functions and classes with their code, because another process cannot import them.
+
+    So are those of ``modules``, whose files may change before a server restarts.
+    """
     import cloudpickle  # only the extra "lab" has it
 
     try:
-        return bytes(cloudpickle.dumps(value))
+        with ExitStack() as stack:
+            for module in modules:
+                cloudpickle.register_pickle_by_value(module)
+                stack.callback(cloudpickle.unregister_pickle_by_value, module)
+            return bytes(cloudpickle.dumps(value))
     except (pickle.PicklingError, TypeError, AttributeError, ValueError) as error:
         what = f"your code uses something that cannot go to another process ({error}), so no server was started"
         raise BadInput(what, "Use only plain functions, classes, data and imported modules in it.") from error
@@ -77,7 +92,7 @@ def pack(value: object) -> bytes:
 class Servers:
     """Three running servers. Each has the name of its region. ``stack`` ends them."""
 
-    def __init__(self, backend: Backend, code: bytes, folder: Path, stack: ExitStack) -> None:
+    def __init__(self, backend: Backend, code: Code, folder: Path, stack: ExitStack) -> None:
         self.regions = backend.topology.names
         self._backend = backend
         self._code = code
@@ -150,9 +165,9 @@ class Servers:
             name = f"{region} ✂" if region == self._cut_off else region
             servers.append(Shown(name, report.role, report.term, self._labelled(report.log)))
         lost = []
-        newest = max(server.term for server in servers)
+        highest = max(server.term for server in servers)
         for row, server in enumerate(servers):
-            if server.role == "leader" and server.term == newest:
+            if server.role == "leader" and server.term == highest:
                 for position, entry in sorted(self._committed - set(enumerate(server.log, 1))):
                     lost.append((row, position))
                     if entry.request != BLANK or self._heading == NO_LOSS:

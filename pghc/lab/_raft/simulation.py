@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import combinations
 
 from pghc.errors import raised
-from pghc.lab._raft.judge import Broken, Invariant, Judge
+from pghc.lab._raft.judge import Broken, Invariant, Judge, Rule
 from pghc.lab._raft.steps import Step
 from pghc.lab._raft.world import World
 
@@ -42,15 +42,25 @@ def take(world: World, step: Step) -> None:
 
 @dataclass(frozen=True)
 class Simulation:
+    """``rules``: each makes a further rule for one run."""
+
     server: type
     names: str
     seed: int
     invariant: Invariant | None
+    rules: Sequence[Callable[[], Rule]] = ()
+    has_clients: bool = True
 
-    def play(self, steps: Sequence[Step], watch: Callable[[World, Step], None] | None = None) -> Broken | None:
+    def play(
+        self,
+        steps: Sequence[Step],
+        watch: Callable[[World, Step], None] | None = None,
+        new_world: Callable[..., World] = World,
+    ) -> Broken | None:
         """The first failure of new servers under these steps. ``watch`` sees each step, also one that fails."""
+        judge = Judge(self.invariant, [new_rule() for new_rule in self.rules])
         try:
-            world = World(self.server, self.names, self.seed, Judge(self.invariant))
+            world = new_world(self.server, self.names, self.seed, judge, has_clients=self.has_clients)
             for step in steps:
                 world.begin_step()
                 try:

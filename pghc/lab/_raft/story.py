@@ -1,40 +1,129 @@
-"""Tells a simulated run, with one moment of the figure for each step."""
+"""Tells a simulated run: a moment of the figure for each step, and several for a last step in which it fails."""
 
 from __future__ import annotations
 
+from functools import partial
 from textwrap import shorten
 from typing import Any
 
-from pghc.lab._raft.moments import Moment, Shown
-from pghc.lab._raft.rules import BLANK, Entry, Log
+from pghc.lab._raft.damage import Examiner
+from pghc.lab._raft.judge import Broken
+from pghc.lab._raft.layout import Layout
+from pghc.lab._raft.moments import Moment
+from pghc.lab._raft.recording import Call, RecordingWorld
+from pghc.lab._raft.simulation import Simulation
 from pghc.lab._raft.steps import Step
+from pghc.lab._raft.trace import Trace
 from pghc.lab._raft.world import CLIENT, World
 
-#: A panel has room for this many entries of a log, and for a title with this many characters.
-_ENTRIES, _CHARACTERS = 12, 160
+#: A panel has room for a title with this many characters.
+_CHARACTERS = 160
+#: An unfolded step keeps this many of its first moments, and of its last.
+_UNFOLDED = 4
 
 
 class Story:
-    def __init__(self) -> None:
-        self.moments: list[Moment] = []
-        self._committed: set[tuple[int, Entry]] = set()
+    """`tell` fills ``moments`` and ``trace``."""
 
-    def watch(self, world: World, step: Step) -> None:
-        shown = []
-        for name, server in world.servers.items():
-            log = _log(server)
-            shown.append(Shown(name, str(server.role), server.term, log))
-            self._committed.update(enumerate(log[: getattr(server, "commit", 0)], 1))
+    def __init__(self, simulation: Simulation, layout: Layout) -> None:
+        self.moments: list[Moment] = []
+        self.trace = Trace()
+        self._simulation = simulation
+        self._takes_snapshots = layout.compacts
+        self._examiner = Examiner(layout, simulation.names)
+        self._inner: list[Moment] = []  # after the notable calls of the current step
+        self._answers: set[str] = set()
+
+    def tell(self, steps: list[Step]) -> Broken | None:
+        """Play the steps, and return their failure."""
+        broken = self._simulation.play(steps, self._after_step, partial(RecordingWorld, self._after_call))
+        if broken and self.moments:
+            if steps[len(self.trace.titles) - 1].kind == "calm":
+                self._unfold_last_step()
+            if self.trace.damage is None:
+                self.trace.damage = (len(self.trace.calls) - 1, "")
+                self.moments[-1] = self.moments[-1]._replace(damage="It fails here")
+        return broken
+
+    def _after_call(self, call: Call, server: Any) -> None:
+        calls = self.trace.calls
+        if calls and calls[-1].step != call.step:
+            self._inner = []
+        calls.append(call)
+        old = self._examiner.servers[call.server]
+        damage = self._examiner.damage_of(call, server)
+        new = self._examiner.servers[call.server]
+        is_first_damage = bool(damage) and self.trace.damage is None
+        if is_first_damage:
+            self.trace.damage = (len(calls) - 1, damage)
+        news = [answer for answer in _answers(call.server, call.sent) if answer not in self._answers]
+        self._answers.update(news)
+        if new.role == "leader" and old.role != "leader":
+            news.insert(0, f"{new.name} leads term {new.term}")
+        if new.log[: len(old.log)] != old.log and not self._takes_snapshots:
+            news.append(f"{new.name} replaces entries")
+        if news or is_first_damage:
+            self._inner.append(self._after(call, news)._replace(damage=_marked(damage) if is_first_damage else ""))
+
+    def _after_step(self, world: World, step: Step) -> None:
         sentences = [_action(world, step)]
         for sender, receiver, message in world.events:
-            if receiver == CLIENT:
-                sentences.append(f"{sender} answers {message.get('request')} with {message.get('number')}")
+            sentences += _answers(sender, [(receiver, message)])
         arrow = None
         if step.kind in ("deliver", "repeat", "talk") and world.events:
             sender, receiver, _ = world.events[0]
             arrow = (world.names.index(sender), world.names.index(receiver))
+        self.trace.titles.append(sentences[0])
+        number = len(self.trace.titles)
+        moment = self._moment(sentences, arrow)._replace(label=str(number))
+        if self.trace.damage and self.trace.calls[self.trace.damage[0]].step == number:
+            moment = moment._replace(damage=_marked(self.trace.damage[1]))
+        self.moments.append(moment)
+
+    def _unfold_last_step(self) -> None:
+        """Whole elections may happen in it."""
+        whole = self.moments.pop()
+        last_call = self.trace.calls[-1]
+        inner = self._inner if str(last_call.step) == whole.label else []
+        ending = self._after(last_call, [])
+        if not inner or inner[-1].label != ending.label:
+            inner.append(ending)
+        kept = [
+            moment
+            for index, moment in enumerate(inner)
+            if moment.damage or index < _UNFOLDED or index >= len(inner) - _UNFOLDED
+        ]
+        kept[0] = kept[0]._replace(text=f"{self.trace.titles[-1]}. {kept[0].text}")
+        self.moments += kept
+
+    def _after(self, call: Call, news: list[str]) -> Moment:
+        """The moment after the latest call."""
+        names = self._simulation.names
+        message = call.message or {}
+        arrow = None
+        if call.sender is None:
+            cause = f"{call.server}'s alarm rings"
+        elif call.sender == CLIENT:
+            cause = f"{call.server} gets the {message['kind']} {message['request']}"
+        else:
+            cause = f"{call.server} gets {call.sender}'s “{message.get('kind')}”"
+            arrow = (names.index(call.sender), names.index(call.server))
+        return self._moment([cause, *news], arrow)._replace(label=f"{call.step}, call {len(self.trace.calls) - 1}")
+
+    def _moment(self, sentences: list[str], arrow: tuple[int, int] | None) -> Moment:
+        examiner = self._examiner
         text = shorten(". ".join(dict.fromkeys(sentences)), _CHARACTERS)
-        self.moments.append(Moment(text, shown, frozenset(self._committed), arrow))
+        committed = {(position, entry) for position, (entry, _) in examiner.committed.items()}
+        return Moment(text, list(examiner.servers.values()), committed, arrow, examiner.lost())
+
+
+def _marked(damage: str) -> str:
+    return f"The damage: {damage}"
+
+
+def _answers(server: str, sent: list[tuple[str, dict[str, Any]]]) -> list[str]:
+    to_clients = [message for receiver, message in sent if receiver == CLIENT]
+    return [f"{server} answers {message.get('request')} with {message.get('number')}" for message in to_clients]
 
 
 def _action(world: World, step: Step) -> str:
@@ -57,11 +146,3 @@ def _action(world: World, step: Step) -> str:
         "read": f"{one} gets {first.get('request')}",
         "calm": f"Only {', '.join(step.names[:-1])} and {other} run, without faults, and clients ask them",
     }[step.kind]
-
-
-def _log(server: Any) -> Log:
-    """The verdict needs no log, so one of another form is only left out of the figure."""
-    try:
-        return tuple(Entry(int(item["term"]), str(item["request"] or BLANK)) for item in server.log[:_ENTRIES])
-    except (AttributeError, LookupError, TypeError, ValueError):
-        return ()

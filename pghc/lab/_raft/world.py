@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from functools import partial
+from functools import cache, partial
 from itertools import permutations
 from typing import Any
 
@@ -26,10 +26,13 @@ class World:
     """A link is the names of its sender and its receiver, such as "AB".
 
     ``events``: the sender, receiver and message of each delivery since `begin_step`. ``calls`` also counts alarms.
+    Without ``has_clients``, the servers only have to elect leaders.
     """
 
-    def __init__(self, server: type, names: str, seed: int, judge: Judge) -> None:
+    def __init__(self, server: type, names: str, seed: int, judge: Judge, *, has_clients: bool = True) -> None:
         self.names = names
+        self._has_clients = has_clients
+        self._has_sent = False
         self.judge = judge
         self.servers: dict[str, Any] = {}
         self.events: list[tuple[str, str, dict[str, Any]]] = []
@@ -57,12 +60,14 @@ class World:
         disk.text = self._saved_before_sending[name]
         others = [other for other in self.names if other != name]
         self.servers[name] = self._class(name, others, partial(self._send, name), disk, self._clocks[name])
+        for rule in self.judge.rules:
+            rule.after_restart(name, self.servers[name])
 
     def ring(self, name: str) -> None:
         """Only this server's clock jumps to its alarm, so the clocks drift apart without limit."""
         self._times[name] = max(self._times[name], self.servers[name].alarm)
         self.servers[name].on_alarm()
-        self._after_call()
+        self._after_call(name)
 
     def campaign(self, name: str) -> None:
         """Ring until its term is above all others. A leader's alarm rings once."""
@@ -101,8 +106,11 @@ class World:
 
     def calm(self, quorum: str, idle: int) -> None:
         """Only ``quorum`` runs, without faults. It must answer a new request, and then all earlier ones."""
-        self._demand(quorum, [self._new("request")])
-        self._demand(quorum, self.judge.requests)
+        if self._has_clients:
+            self._demand(quorum, [self._new("request")])
+            self._demand(quorum, self.judge.requests)
+        else:
+            self._demand_leader(quorum)
         if self.judge.reads:
             self._demand_read(quorum)
         if idle:
@@ -111,6 +119,22 @@ class World:
             self._pass_time(quorum, IDLE_SECONDS)
             if terms != [self.servers[name].term for name in quorum]:
                 raise Broken("The leader does not last", "a new term begins, although no message is lost or late")
+
+    def serve(self, count: int) -> None:
+        """All servers run without faults, and get so many requests, one after the other."""
+        for _ in range(count):
+            self.begin_step()
+            self._demand(self.names, [self._new("request")])
+        self._pass_time(self.names, IDLE_SECONDS)
+
+    def _demand_leader(self, quorum: str) -> None:
+        servers = [self.servers[name] for name in quorum]
+        for _ in range(CALM_SECONDS):
+            self._pass_time(quorum, 1)
+            terms = {server.term for server in servers}
+            if len(terms) == 1 and any(server.role == "leader" for server in servers):
+                return
+        raise _no_progress("agree on a term and its leader")
 
     def _demand(self, quorum: str, requests: list[str]) -> None:
         """Even a request that has a number must be answered, since its client may have lost the first answer."""
@@ -125,7 +149,7 @@ class World:
             if not requests:
                 return
             self._pass_time(quorum, 1)
-        raise _no_progress(f"“{requests[0]}”")
+        raise _no_progress(f"answer “{requests[0]}”")
 
     def _demand_read(self, quorum: str) -> None:
         """Each attempt has a new request id, as with the client of the real servers."""
@@ -138,7 +162,7 @@ class World:
             if any(each in self.judge.numbers for each in self.judge.reads[start:]):
                 return
             self._pass_time(quorum, 1)
-        raise _no_progress("a new read")
+        raise _no_progress("answer a new read")
 
     def _pass_time(self, names: str, seconds: float) -> None:
         """The clocks run at one speed, alarms ring on time, and messages take no time."""
@@ -168,7 +192,7 @@ class World:
     def _arrive(self, sender: str, receiver: str, message: dict[str, Any]) -> None:
         self.events.append((sender, receiver, message))
         self.servers[receiver].on_message(sender, **message)
-        self._after_call()
+        self._after_call(receiver)
 
     def _send(self, sender: str, receiver: str, message: dict[str, Any]) -> None:
         self._saved_before_sending[sender] = self._disks[sender].text
@@ -178,11 +202,15 @@ class World:
             self.events.append((sender, CLIENT, self._answers[-1]))
         elif (link := f"{sender}{receiver}") in self._in_flight:
             self._in_flight[link].append(text)
+            self._has_sent = True
         else:
             raise ValueError(f"{sender} sends to {receiver!r}, which is neither another server nor a client")
 
-    def _after_call(self) -> None:
+    def _after_call(self, name: str) -> None:
         """The judge works between calls, where the reader's code cannot catch its verdict."""
+        for rule in self.judge.rules:
+            rule.after_call(name, self.servers[name], has_sent=self._has_sent)
+        self._has_sent = False
         while self._answers:
             self.judge.answered(self._answers.pop(0))
         self.judge.look(self.servers)
@@ -191,10 +219,11 @@ class World:
             raise Broken("Your servers never rest", f"one step has over {CALLS_PER_STEP:,} messages and alarms")
 
 
-def _no_progress(unanswered: str) -> Broken:
-    detail = f"a quorum can talk for {CALM_SECONDS} simulated seconds, and does not answer {unanswered}"
+def _no_progress(task: str) -> Broken:
+    detail = f"a quorum can talk for {CALM_SECONDS} simulated seconds, and does not {task}"
     return Broken("There is no progress", detail)
 
 
-def _links(names: str) -> list[str]:
-    return [sender + receiver for sender, receiver in permutations(names, 2)]
+@cache
+def _links(names: str) -> tuple[str, ...]:
+    return tuple(sender + receiver for sender, receiver in permutations(names, 2))

@@ -1,6 +1,6 @@
 """The checks of the lessons' exercises, in modules by lesson. Each takes an answer and returns a `Result`.
 
-`raft_servers` is the exception: it tries the answers of lessons 15 and 16 in running processes.
+`raft_servers` is the exception: it tries the answers of lessons 15 and 16, and the project, in running processes.
 """
 
 from pghc.lab._raft.servers import raft_servers
@@ -8,6 +8,7 @@ from pghc.lab.checks._causal_order import causal_delivery
 from pghc.lab.checks._early_writes import early_writes
 from pghc.lab.checks._least_order import least_order, unordered_like
 from pghc.lab.checks._ordered_write import ordered_write
+from pghc.lab.checks._project import raft_project
 from pghc.lab.checks._raft import raft_commit, raft_receive, raft_search, raft_vote
 from pghc.lab.checks._simulation import raft_simulation
 from pghc.lab.checks.capstone import independent_writer
@@ -43,6 +44,7 @@ __all__ = [
     "ordered_write",
     "paxos_choice",
     "raft_commit",
+    "raft_project",
     "raft_receive",
     "raft_search",
     "raft_servers",

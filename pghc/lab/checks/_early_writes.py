@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from random import Random
 
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 
 __all__ = ["early_writes"]
@@ -40,6 +41,7 @@ STORIES: list[tuple[list[list[Write]], str]] = [
 def early_writes(answer: Callable[[Logs], object]) -> str:
     """``answer`` gives, for each region that broke causal order, the first write that it delivered before a cause."""
     for logs, remark in [*((dict(zip(REGIONS, each, strict=True)), why) for each, why in STORIES), *_random_runs()]:
+        new_case()
         found = answer({region: list(log) for region, log in logs.items()})
         if not isinstance(found, Mapping) or not found.keys() <= logs.keys():
             raise Wrong(f"Your answer is {found!r}. Return a dict from regions to writes, which may be empty.")

@@ -9,6 +9,7 @@ from functools import partial
 
 from pghc.chain import ROOT, Row, extend
 from pghc.cluster.connections import Connection
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, _mistake
 from pghc.lab.database import Database
@@ -53,6 +54,7 @@ def ordered_write(lab: Lab, answer: Write) -> str:
 
 def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> None:
     """Let the answer write ``entry``, whose predecessor is there."""
+    new_case(f"entry {entry.zk_id}, which need not wait")
     writing = in_thread(_call(db, answer, entry))
     if not wait([writing], timeout=PROMPT_SECONDS).done or isinstance(writing.exception(), TimeoutError):
         there = f"Entry {entry.zk_id - 1} is there" if previous else "Entry 1 has no predecessor"
@@ -63,6 +65,7 @@ def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> No
 
 def _write_after(db: Database, answer: Write, entry: Row, late: Row, delay: float) -> None:
     """Let the answer write ``entry``, while its predecessor ``late`` is sent only after ``delay`` seconds."""
+    new_case(f"entry {entry.zk_id}, whose predecessor is late")
     writing = in_thread(_call(db, answer, entry))
     what = f"You had the number {entry.zk_id}, and entry {late.zk_id} was still on its way"
     has_ended = wait([writing], timeout=delay).done

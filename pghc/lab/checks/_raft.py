@@ -8,13 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pghc.lab._endless import Endless, stopping_endless
-from pghc.lab._printing import short_output
+from pghc.lab._printing import one_case
 from pghc.lab._raft import compare
 from pghc.lab._raft.moments import Moment, Shown, loss
-from pghc.lab._raft.rules import Answer, Rules, readers
-from pghc.lab._raft.search import ENTRIES, NAMES, TERMS, Searched, newest_leader, search
-from pghc.lab.checking import Result, Wrong, checker
+from pghc.lab._raft.rules import Answer, Rules, readers, remembering
+from pghc.lab._raft.search import ENTRIES, NAMES, TERMS, Searched, ask_again, newest_leader, search
+from pghc.lab.checking import Result, Wrong, _attempt, checker
 
 
 @dataclass(frozen=True, repr=False)
@@ -31,13 +30,18 @@ def raft_search(
 
     This is an experiment: it gives no points, and does not ask whether the servers ever commit anything.
     """
-    try:
-        with short_output(), stopping_endless([may_vote, receive, committed]):
-            return _found(search(readers(may_vote, receive, committed)))
-    except Endless as endless:
-        return Found(False, f"Your rule never ends: {endless}")
-    except Wrong as wrong:
-        return Found(False, str(wrong))
+    leaders = 0
+
+    def examine(may_vote: Answer | None, receive: Answer | None, committed: Answer | None) -> str:
+        nonlocal leaders
+        found = _searched(readers(may_vote, receive, committed))
+        leaders = found.leaders
+        if not found:
+            raise Wrong(found.text, found.picture)
+        return found.text
+
+    result = _attempt(examine, [may_vote, receive, committed], {})
+    return Found(result.passed, result.text, result.picture, leaders, printed=result.printed)
 
 
 @checker
@@ -59,14 +63,15 @@ def raft_commit(committed: Answer) -> str:
 
 
 def _check(rules: Rules, compare_with_raft: Callable[[Rules], None], progress: str) -> str:
-    found = _found(search(rules))
+    found = _searched(rules)
     if not found:
         raise Wrong(found.text, found.picture)
     compare_with_raft(rules)
     return f"{found.text} With logs of up to {compare.LONGEST} entries, {progress}."
 
 
-def _found(searched: Searched) -> Found:
+def _searched(rules: Rules) -> Found:
+    searched = search(remembering(rules))
     if not searched.run:
         covered = f"three servers reach with up to {TERMS} terms and {ENTRIES} entries in a log"
         text = f"No committed entry is lost in the {searched.states:,} states that {covered}"
@@ -74,6 +79,8 @@ def _found(searched: Searched) -> Found:
 
     from pghc.lab._raft.figure import logs
 
+    with one_case():
+        ask_again(searched.run, remembering(rules))
     last = searched.run[-1]
     row = newest_leader(last.step.servers)
     moments = _moments(searched)

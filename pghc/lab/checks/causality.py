@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from itertools import permutations
 
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 
 __all__ = ["visible"]
@@ -28,6 +29,7 @@ def visible(visible: Callable[[list[Comment]], list[str]]) -> str:
     """`visible` gives the ids of the comments that may be shown, none before the one that it answers."""
     for size in range(len(_REPLY_TO) + 1):
         for arrived in permutations(_REPLY_TO, size):
+            new_case()
             shown: object = visible(_comments(arrived))
             if not isinstance(shown, list) or not all(isinstance(name, str) for name in shown):
                 raise Wrong(f"Return a list of ids, not {shown!r}.")

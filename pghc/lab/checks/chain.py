@@ -9,6 +9,7 @@ import psycopg
 
 from pghc.chain import ROOT, Row, extend, link, successor
 from pghc.cluster.connections import Connection
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -35,6 +36,7 @@ def append_in_turn(db: Database, answer: Callable[[str], object], regions: Seque
     """Let ``regions`` append, each after the entry before has arrived. Raises `Wrong` at the first wrong entry."""
     chain: list[Row] = []
     for region in regions:
+        new_case(f"an append in {region}")
         last = chain[-1] if chain else None
         expected = successor(last, region)
         db[region].execute("update chain set hash = hash where zk_id = 1")  # a table has no order: now this row is last

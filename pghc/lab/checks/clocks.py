@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from random import Random
 
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker, expect
 from pghc.verify.clocks import join, precedes
 
@@ -84,6 +85,7 @@ def _some_clocks(chance: Random) -> list[Clock]:
 
 def _same_merge(merge: Callable[[Clock, Clock], Clock], a: Clock, b: Clock, both: Clock, because: str) -> Clock:
     """Check one merge and return it. ``a`` is passed without a copy."""
+    new_case()
     given, other = dict(a), dict(b)
     found = merge(a, other)
     _untouched("merge", (given, b), (a, other))
@@ -92,6 +94,7 @@ def _same_merge(merge: Callable[[Clock, Clock], Clock], a: Clock, b: Clock, both
 
 
 def _same_stand(compare: Callable[[Clock, Clock], str], a: Clock, b: Clock, said: str, because: str) -> None:
+    new_case()
     one, other = dict(a), dict(b)
     found = compare(one, other)
     _untouched("compare", (a, b), (one, other))

@@ -11,6 +11,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 
 from pghc.errors import raised
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker, expect
 from pghc.lab.lab import Lab
 from pghc.lab.threads import in_threads
@@ -36,6 +37,7 @@ def take_number(lab: Lab, take: Callable[[KazooClient], int]) -> str:
                 raise Wrong(f"Your answer raised {raised(error)}\n{remedy}") from error
 
         for expected, region in enumerate(lab.regions, 1):
+            new_case(f"a request in {region}")
             [found] = in_threads({region: partial(take_some, region, 1)}, ANSWER_SECONDS)[region]
             if isinstance(found, bool) or not isinstance(found, Integral):
                 raise Wrong(f"Return the number as an int, not {found!r}.")
@@ -43,6 +45,7 @@ def take_number(lab: Lab, take: Callable[[KazooClient], int]) -> str:
                 raise Wrong("You have created no node in ZooKeeper, so a client on another machine knows nothing.")
             because = "ZooKeeper counts from 0, and the chain from 1" if found == expected - 1 else "all share a count"
             expect(found, expected, f"request {expected}, by a client in {region},", because)
+        new_case("all regions at once")
         taken = in_threads({region: partial(take_some, region, AT_ONCE) for region in lab.regions}, ANSWER_SECONDS)
     first = len(lab.regions) + 1
     expected_numbers = list(range(first, first + AT_ONCE * len(lab.regions)))
@@ -71,6 +74,7 @@ def may_continue(may_go_on: Callable[[list[list[str]], int], list[str] | None]) 
         ([], 3, None, "no server is left"),
     ]
     for groups, total, expected, because in cases:
+        new_case()
         found: object = may_go_on([list(group) for group in groups], total)
         answer = sorted(found) if found and isinstance(found, list | tuple | set) else found or None
         expect(answer, expected, f"groups {groups} of {total} servers", because)

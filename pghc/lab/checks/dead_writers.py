@@ -14,6 +14,7 @@ from kazoo.client import KazooClient
 
 from pghc.core.chain import START, Row, following
 from pghc.errors import raised
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -57,6 +58,7 @@ def filling(lab: Lab, fill: Fill) -> str:
             last = _late_owner(db, following(last, owner), last, filler, take(owner, filler))
         filler = db.regions[0]
         owner = db.regions[-1]
+        new_case("an owner that is about to commit")
         story = f"{owner} has inserted entry {last.zk_id + 1} and commits while {filler} fills it."
         with db[owner].transaction():
             db[owner].execute(INSERT, following(last, owner))
@@ -70,6 +72,7 @@ def filling(lab: Lab, fill: Fill) -> str:
 def _late_owner(db: Database, entry: Row, last: Row, filler: str, fill: Callable[[], object]) -> Row:
     """The entry that ``fill`` made after ``last``, while the owner of ``entry`` heard nothing of other regions."""
     owner = entry.node_id
+    new_case(f"a late owner in {owner}")
     story = f"{owner} takes number {entry.zk_id} and stalls. {filler} fills it while replication to {owner} lags."
     with db.hold(target=owner):
         _result(in_thread(fill), story)
@@ -104,6 +107,7 @@ def fenced_write(lab: Lab, write: Write) -> str:
         accepted: list[int] = []
         body = ""
         for step, token in enumerate([1, 1, 5, 3, 4, 5, 12, 9]):
+            new_case(f"a write with token {token}")
             story = f"After writes with the tokens {accepted} comes one with token {token}."
             text = f"write {step + 1}"
             found = _result(in_thread(partial(write, connection, token, text)), story)
@@ -121,6 +125,7 @@ def fenced_write(lab: Lab, write: Write) -> str:
 
 def _overtaken(observer: Connection, older: Connection, newer: Connection, write: Write) -> None:
     """The write with token 15 is paused before it changes the table. Token 20 may pass it, or wait for it."""
+    new_case("two writes at once")
     story = "Token 20 writes while a write with token 15 is paused before its update."
     with observer.transaction():
         observer.execute("select pg_advisory_xact_lock(%s)", [older.info.backend_pid])

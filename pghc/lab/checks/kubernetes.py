@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pghc.chain import Row, extend
+from pghc.lab._printing import new_case
 from pghc.lab.checking import checker, expect
 
 __all__ = ["last_common"]
@@ -29,6 +30,7 @@ def last_common(answer: Callable[[dict[str, list[Row]]], int]) -> str:
         ([good, []], 0, "a region without any entry", "no entry is in all regions"),
     ]
     for chains, expected, given, because in cases:
+        new_case()
         by_region = {region: list(rows) for region, rows in zip(regions, chains, strict=False)}
         expect(answer(by_region), expected, given, because)
     return "Up to that entry, all regions hold the same chain. A region that is behind catches up, but a fork stays."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from pghc.lab._printing import new_case
 from pghc.lab.checking import checker, expect
 
 __all__ = ["truncation"]
@@ -53,6 +54,7 @@ def truncation(safe_to_truncate: Callable[[Reports, dict[str, int]], int]) -> st
         ),
     ]
     for reports, epochs, expected, because in cases:
+        new_case()
         found = safe_to_truncate([(*report[:3], [*report[3]]) for report in reports], dict(epochs))
         expect(found, expected, f"the reports {reports} and the epochs {epochs}", because)
     return "No promoted replica misses anything, no slow replica blocks the log, and no deposed primary is believed."

@@ -8,6 +8,7 @@ from itertools import product
 from kazoo.client import KazooClient
 
 from pghc.core import MaybeCommitted, NotCommitted
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.lab import Lab
 from pghc.lab.plots import times_given
@@ -53,6 +54,7 @@ def retries(retry: Callable[[Send, int], object]) -> str:
 
 def _try_retry(retry: Callable[[Send, int], object], endings: Sequence[Ending]) -> str:
     """The request id that ``retry`` used when its attempts ended like this."""
+    new_case()
     needed = endings[: endings.index(None) + 1] if None in endings else endings
     names = ", then ".join(ending.__name__ if ending else "a result" for ending in needed)
     story = f"With tries={len(endings)}, send ends with {names}."

@@ -12,6 +12,7 @@ from kazoo.client import KazooClient
 
 from pghc.chain import ROOT, Row, extend, link, successor
 from pghc.cluster.connections import Connection
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, append_in_turn
 from pghc.lab.database import Database
@@ -55,6 +56,7 @@ def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], i
 
 def _without_predecessor(db: Database, region: str, append: Callable[[], int]) -> int:
     """What ``append`` returns while the entry before its own is missing. Raises `Wrong` if it waits for that entry."""
+    new_case("an append while another entry is on its way")
     missing = successor(chain_of(db, region)[-1], db.regions[0])
     appending = in_thread(append)
     if wait([appending], timeout=SLACK_SECONDS).done and not isinstance(appending.exception(), TimeoutError):
@@ -85,6 +87,7 @@ def wait_for(lab: Lab, answer: Wait) -> str:
             db[far].execute(_INSERT, chain[2])
             late = max(LATE_SECONDS, _never_arrives(db, here, answer) + 1)  # longer than any fixed time-out
             db[here].execute(_INSERT, chain[3])
+            new_case("an entry that arrives late")
             waiting = in_thread(partial(answer, db.connect(here), 3, ANSWER_SECONDS))
             if wait([waiting], timeout=late).done:
                 what = f"{here} had the entries 1, 2 and 4, and you were to wait {ANSWER_SECONDS:g} s for entry 3"
@@ -98,6 +101,7 @@ def wait_for(lab: Lab, answer: Wait) -> str:
 
 
 def _present(db: Database, region: str, answer: Wait, number: int, expected: str, there: str) -> None:
+    new_case("an entry that is there")
     asked = f"With {there}, wait_for(connection, {number}, {TIMEOUT_SECONDS:g})"
     try:
         found = in_threads({region: partial(answer, db[region], number, TIMEOUT_SECONDS)}, ANSWER_SECONDS)[region]
@@ -109,6 +113,7 @@ def _present(db: Database, region: str, answer: Wait, number: int, expected: str
 
 def _never_arrives(db: Database, region: str, answer: Wait) -> float:
     """Append entry 4 with the reader's wait while entry 3 is held on its link. Returns the seconds of that wait."""
+    new_case("an entry that never arrives")
     what = f"A cut link kept entry 3 from {region}, and the writer of entry 4 had a time-out of {TIMEOUT_SECONDS:g} s"
     began = time.monotonic()
     waiting = in_thread(partial(answer, db[region], 3, TIMEOUT_SECONDS))

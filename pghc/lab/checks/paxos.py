@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations, permutations
 from typing import NamedTuple
 
+from pghc.lab._printing import new_case, printed
 from pghc.lab.checking import Wrong, checker
 
 __all__ = ["paxos_choice"]
@@ -22,11 +23,15 @@ WISHES = ("tea", "coffee", "water", "juice")
 
 
 class State(NamedTuple):
-    """Each server's accepted value, the value that a quorum has decided, and the steps that led here."""
+    """Each server's accepted value, the value that a quorum has decided, and the steps that led here.
+
+    ``printed``: by the reader's function in these steps.
+    """
 
     servers: dict[str, Accepted]
     decided: str | None
     story: str
+    printed: str = ""
 
 
 @checker
@@ -55,23 +60,25 @@ def _after_leader(choose: Choose, state: State, wishes: Sequence[str]) -> Iterat
     """Each state that the leader with the last of ``wishes`` can leave behind."""
     epoch = len(wishes)
     quorum = len(state.servers) // 2 + 1
-    for value, story in _proposals(choose, state, wishes, quorum).items():
+    for value, (story, output) in _proposals(choose, state, wishes, quorum).items():
         for size in range(len(state.servers) + 1):
             for reached in combinations(state.servers, size):
                 decides = size >= quorum
                 told = f"{story} It reaches {', '.join(reached) or 'no server'}"
                 told += f", so {value} is decided." if decides else " and dies."
                 if decides and state.decided not in (None, value):
+                    new_case(printed=output)
                     raise Wrong(f"Agreement is broken: both {state.decided} and {value} are decided. {told}")
                 servers = state.servers | dict.fromkeys(reached, (epoch, value))
-                yield State(servers, value if decides else state.decided, told)
+                yield State(servers, value if decides else state.decided, told, output)
 
 
-def _proposals(choose: Choose, state: State, wishes: Sequence[str], quorum: int) -> dict[str, str]:
-    """Each value that the leader proposes for some quorum's answers, with the story up to then."""
-    proposals: dict[str, str] = {}
+def _proposals(choose: Choose, state: State, wishes: Sequence[str], quorum: int) -> dict[str, tuple[str, str]]:
+    """Each value that the leader proposes for some quorum's answers, with the story and the output up to then."""
+    proposals: dict[str, tuple[str, str]] = {}
     for asked in permutations(state.servers, quorum):
         answers = [state.servers[name] for name in asked]
+        new_case(printed=state.printed)
         value = choose(list(answers), wishes[-1])
         heard = f"Leader {len(wishes)} wants {wishes[-1]}, hears {answers} from {', '.join(asked)}"
         story = f"{state.story} {heard}, and proposes {value!r}."
@@ -79,5 +86,5 @@ def _proposals(choose: Choose, state: State, wishes: Sequence[str], quorum: int)
             raise Wrong(f"Termination is broken: a leader with a quorum must propose a value. {story}")
         if not isinstance(value, str) or value not in wishes:
             raise Wrong(f"Validity is broken: no leader has wanted {value!r}. {story}")
-        proposals.setdefault(value, story)
+        proposals.setdefault(value, (story, printed()))
     return proposals

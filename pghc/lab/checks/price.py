@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from itertools import product
 from numbers import Real
 
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 
 __all__ = ["least_latency"]
@@ -34,6 +35,7 @@ def least_latency(least_ms: Callable[[str, str, Sequence[str], Callable[[str, st
             to_leader = 2 * _delay(region, leader)
             trips = sorted(2 * _delay(leader, other) for other in regions)  # the first is the leader's own
             expected = to_leader + trips[followers]
+            new_case()
             found: object = least_ms(region, leader, regions, _delay)
             if not isinstance(found, Real) or not abs(float(found) - expected) <= 0.01:
                 raise Wrong(

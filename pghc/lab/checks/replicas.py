@@ -9,6 +9,7 @@ from typing import Any
 import psycopg
 
 from pghc.cluster.connections import Connection, value
+from pghc.lab._printing import new_case
 from pghc.lab.checking import Wrong, checker
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -74,6 +75,7 @@ class Trial:
             reads.append((names[connection], ids, newest))
             return ids
 
+        new_case(f"a read for which {server} is right")
         answer = self.read(page, [self.db[name] for name in replicas], self.db[primary], seen)
         given = f"With seen = {seen} and the replicas {', '.join(replicas)}"
         if len(reads) != 1:

@@ -1,0 +1,49 @@
+"""The attributes of a reader's object as plain values, which a later change of the object leaves alone."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping
+from enum import Enum
+from numbers import Number
+from typing import Any
+
+from pghc.lab._raft.devices import Clock, MemoryDisk
+
+#: Deeper values are left out. That also ends a cycle.
+_DEPTH = 6
+
+
+def attributes_of(holder: object) -> dict[str, Any]:
+    """Its own attributes, also those in slots. Functions, the disk and the clock are no state."""
+    found = dict(getattr(holder, "__dict__", {}))
+    for kind in type(holder).__mro__:
+        slots = vars(kind).get("__slots__", ())
+        found |= {name: getattr(holder, name) for name in slots if not name.startswith("__") and hasattr(holder, name)}
+    return {name: value for name, value in found.items() if not _is_device(value)}
+
+
+def state_of(server: object) -> dict[str, object]:
+    """A copy of each attribute. An inner object becomes a dictionary."""
+    return {name: _plain(value, (server,)) for name, value in attributes_of(server).items()}
+
+
+def _is_device(value: object) -> bool:
+    return callable(value) or isinstance(value, Clock | MemoryDisk)
+
+
+def _plain(value: object, outer: tuple[object, ...]) -> object:
+    if isinstance(value, str | bytes | Number | Enum | None):
+        return value
+    if len(outer) > _DEPTH or any(value is each for each in outer) or _is_device(value):
+        return "..."
+    outer = (*outer, value)
+    if isinstance(value, Mapping):
+        return {key: _plain(item, outer) for key, item in value.items()}
+    if isinstance(value, set | frozenset):  # sorted, so that each process shows the same
+        return sorted((_plain(item, outer) for item in value), key=repr)
+    if isinstance(value, list | tuple | deque):
+        return [_plain(item, outer) for item in value]
+    if type(value).__module__ in ("logging", "threading", "_thread", "builtins", "random"):  # tools, not state
+        return type(value).__name__
+    return _plain(attributes_of(value), outer) or type(value).__name__

@@ -1,0 +1,142 @@
+"""Finds the first call of a failed run that does what Raft forbids. That is often long before a promise breaks.
+
+This only explains a failure. It never decides a verdict, so it may demand more than safety needs.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pghc.lab._raft.invariants import Invariants
+from pghc.lab._raft.judge import Broken
+from pghc.lab._raft.layout import IN_SNAPSHOT, Layout
+from pghc.lab._raft.moments import Shown
+from pghc.lab._raft.recording import Call
+from pghc.lab._raft.rules import Entry, Log, show
+from pghc.lab._raft.world import CLIENT
+
+
+class Examiner:
+    """``servers``: each after its last call. ``committed``: by position, the entry and the term of its commit."""
+
+    def __init__(self, layout: Layout, names: str) -> None:
+        self.servers = {name: Shown(name, "follower", 0, ()) for name in names}
+        self.committed: dict[int, tuple[Entry, int]] = {}
+        self._layout = layout
+        self._has_positions = False
+        self._quorum = len(names) // 2 + 1
+        self._invariants = Invariants(layout)
+        self._heard = {name: {name} for name in names}  # in its current term
+        self._sent_with: dict[str, Log] = dict.fromkeys(names, ())  # its log when it last sent to another server
+
+    def damage_of(self, call: Call, server: Any) -> str:
+        """What this call does wrong, or nothing."""
+        old = self.servers[call.server]
+        new = self.servers[call.server] = self._layout.shown(call.server, server)
+        has_sent = any(receiver != CLIENT for receiver, _ in call.sent)
+        found = [self._invariant(call, server, has_sent=has_sent), self._election(call, old, new)]
+        self._has_positions = self._layout.log(server) is not None
+        if self._has_positions:
+            found += [self._shorter_log(call, old, new), self._commit(call, server, new), self._incomplete(new)]
+        if has_sent:
+            self._sent_with[call.server] = new.log
+        return next(filter(None, found), "")
+
+    def lost(self) -> list[tuple[int, int]]:
+        """The index of each leader that lacks a committed entry, with the first such position."""
+        lost = []
+        for index, server in enumerate(self.servers.values()):
+            if position := self._first_lacking(server):
+                lost.append((index, position))
+        return lost
+
+    def _invariant(self, call: Call, server: Any, *, has_sent: bool) -> str:
+        try:
+            if call.event in ("start", "restart"):
+                self._invariants.after_restart(call.server, server)
+            else:
+                self._invariants.after_call(call.server, server, has_sent=has_sent)
+        except Broken as broken:
+            return broken.detail
+        except (AttributeError, KeyError, TypeError):  # the server has no proper term, and the verdict says so
+            return ""
+        return ""
+
+    def _election(self, call: Call, old: Shown, new: Shown) -> str:
+        if new.term != old.term:
+            self._heard[new.name] = {new.name}
+        heard = self._heard[new.name]
+        if call.sender in self.servers:
+            heard.add(str(call.sender))
+        if new.role == "leader" and old.role != "leader" and len(heard) < self._quorum:
+            count = f"only {len(heard)} of {len(self.servers)} servers, itself included"
+            return f"{new.name} becomes the leader of term {new.term}, in which it has heard from {count}"
+        return ""
+
+    def _shorter_log(self, call: Call, old: Shown, new: Shown) -> str:
+        if call.event == "restart":
+            before = self._sent_with[new.name]
+            for position, entry in enumerate(before, 1):
+                if _lacks(new.log, position, entry):
+                    lost = f"{show((entry,))} at position {position}"
+                    return f"{new.name} restarts without {lost}, which it had when it sent its last message"
+            return ""
+        for position, entry in enumerate(old.log, 1):
+            if _lacks(new.log, position, entry):
+                if entry.term == new.term:
+                    return f"{new.name} drops {show((entry,))}, which came from the leader of its current term"
+                if self.committed.get(position, [None])[0] == entry:
+                    return f"{new.name} drops {show((entry,))}, which is committed"
+        return ""
+
+    def _commit(self, call: Call, server: Any, new: Shown) -> str:
+        """A server shows that it takes an entry for committed by its `commit`, or by an answer to a client."""
+        count = min(self._layout.commit(server) or 0, len(new.log))
+        requests = [entry.request for entry in new.log]
+        for receiver, message in call.sent:
+            if receiver == CLIENT and message.get("request") in requests:
+                count = max(count, requests.index(message["request"]) + 1)
+        agrees = not any(_lacks(new.log, position, entry) for position, (entry, _) in self.committed.items())
+        if count <= len(self.committed) or not agrees:
+            return ""
+        known = len(self.committed)
+        for position, entry in enumerate(new.log[known:count], known + 1):
+            self.committed[position] = (entry, new.term)
+        last = new.log[count - 1]
+        if last == IN_SNAPSHOT:
+            return ""
+        copies = self._copies(count, last)
+        claim = f"{new.name} takes {show((last,))} for committed"
+        if copies < self._quorum:
+            return f"{claim}, which only {copies} of {len(self.servers)} servers have"
+        if new.role == "leader" and copies < len(self.servers) and not self._has_own_entry_on_quorum(new):
+            return f"{claim}, although no quorum has an entry of its own term {new.term}"
+        return ""
+
+    def _copies(self, position: int, entry: Entry) -> int:
+        return len([each for each in self.servers.values() if not _lacks(each.log, position, entry)])
+
+    def _has_own_entry_on_quorum(self, leader: Shown) -> bool:
+        for position, entry in enumerate(leader.log, 1):
+            if entry.term == leader.term and self._copies(position, entry) >= self._quorum:
+                return True
+        return False
+
+    def _incomplete(self, server: Shown) -> str:
+        if position := self._first_lacking(server):
+            entry = show((self.committed[position][0],))
+            return f"{server.name} leads term {server.term} without {entry}, which is committed at position {position}"
+        return ""
+
+    def _first_lacking(self, server: Shown) -> int:
+        if server.role == "leader" and self._has_positions:
+            for position, (entry, term) in self.committed.items():
+                if term <= server.term and _lacks(server.log, position, entry):
+                    return position
+        return 0
+
+
+def _lacks(log: Log, position: int, entry: Entry) -> bool:
+    if len(log) < position:
+        return True
+    return IN_SNAPSHOT not in (entry, log[position - 1]) and log[position - 1] != entry

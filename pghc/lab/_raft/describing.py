@@ -1,0 +1,90 @@
+"""One recorded call in few words."""
+
+from __future__ import annotations
+
+from itertools import groupby
+from typing import NamedTuple
+
+from pghc.lab._printing import excerpt
+from pghc.lab._raft.recording import UNSET, Call, Message
+
+#: A longer value loses its middle.
+_CHARACTERS = 400
+
+
+class Row(NamedTuple):
+    """A cell with several parts has a line for each."""
+
+    call: str
+    server: str
+    gets: str
+    changes: str
+    saves: str
+    sends: str
+    prints: str
+
+
+def row_of(number: int, call: Call) -> Row:
+    changes = []
+    for name, (old, new) in call.changed.items():
+        changes += _changes(name, old, new)
+    saves = "" if call.saved is None else _value(call.saved)
+    if call.is_saved_late:
+        saves += " after its last message"
+    sends = []
+    for message, equal in groupby(call.sent, lambda sent: sent[1]):
+        sends.append(f"to {', '.join(receiver for receiver, _ in equal)}: {_message(message)}")
+    changed = (", " if call.event == "start" else "\n").join(changes)
+    return Row(str(number), call.server, _cause(call), changed, saves, excerpt("\n".join(sends)), excerpt(call.printed))
+
+
+def _cause(call: Call) -> str:
+    if call.message is not None:
+        return f"from {call.sender}: {_message(call.message)}"
+    if call.event == "restart":
+        return f"restart, with the disk {_value(call.loaded)}"
+    return call.event
+
+
+def _message(message: Message) -> str:
+    content = [f"{name}={_value(value)}" for name, value in message.items() if name != "kind"]
+    return f"{message.get('kind', '')}({', '.join(content)})"
+
+
+def _changes(name: str, old: object, new: object) -> list[str]:
+    """Of a dictionary or a list, only the part that has changed."""
+    if old is UNSET:
+        return [f"{name} = {_value(new)}"]
+    if new is UNSET:
+        return [f"{name} is gone"]
+    if isinstance(old, dict) and isinstance(new, dict):
+        changes = []
+        for key in old | new:
+            if old.get(key, UNSET) != new.get(key, UNSET):
+                changes += _changes(f"{name}[{key}]", old.get(key, UNSET), new.get(key, UNSET))
+        return changes
+    if isinstance(old, list) and isinstance(new, list):
+        same = 0
+        while same < min(len(old), len(new)) and old[same] == new[same]:
+            same += 1
+        if same > 1:
+            return [f"{name}[{same}:]: {_value(old[same:])} → {_value(new[same:])}"]
+    return [f"{name}: {_value(old)} → {_value(new)}"]
+
+
+def _value(value: object) -> str:
+    text = _unquoted(value)
+    half = _CHARACTERS // 2
+    return text if len(text) <= _CHARACTERS else f"{text[:half]} ... {text[-half:]}"
+
+
+def _unquoted(value: object) -> str:
+    if isinstance(value, float):
+        return f"{value:.2f}"
+    if isinstance(value, list):
+        return f"[{', '.join(map(_unquoted, value))}]"
+    if isinstance(value, dict):
+        items = [f"{key}: {_unquoted(item)}" for key, item in value.items()]
+        return f"{{{', '.join(items)}}}"
+    is_word = isinstance(value, str) and value[:1].isalpha() and value not in ("None", "True", "False")
+    return str(value) if is_word else repr(value)

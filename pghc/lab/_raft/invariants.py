@@ -1,0 +1,104 @@
+"""Four invariants of the Raft paper, for ``strict=True``. They fail at the call that does the damage.
+
+Leader Completeness is not among them, because it is an exercise of lesson 16.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from pghc.lab._raft.judge import Broken, Rule
+from pghc.lab._raft.layout import IN_SNAPSHOT, Layout, vote_of
+from pghc.lab._raft.rules import Entry, Log, show
+
+TERMS = "a term never falls"
+VOTES = "a vote lasts for its term"
+LOGS = "logs match"
+COMMITS = "committed entries agree"
+
+
+class Ballot(NamedTuple):
+    term: int = 0
+    vote: str | None = None
+
+
+class Invariants(Rule):
+    """Those of one run. An invariant is left out if the server lacks its attributes: see `unchecked`."""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+        self._ballots: dict[str, Ballot] = {}
+        self._sent: dict[str, Ballot] = {}  # when each server last sent to another
+        self._seen: dict[str, tuple[object, object]] = {}  # its log and its commit
+        self._entries: dict[tuple[int, int], tuple[str, Log]] = {}  # by position and term: a server, its log up to it
+        self._committed: dict[int, tuple[str, Entry]] = {}  # by position: the first server that said so, the entry
+
+    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
+        old = self._ballots[name]
+        if server.term != old.term or getattr(server, "voted_for", None) != old.vote:
+            self._next_ballot(name, server, old, "")
+        if has_sent:
+            self._sent[name] = self._ballots[name]
+        if (getattr(server, "log", None), getattr(server, "commit", None)) != self._seen[name]:
+            self._look_at_log(name, server)
+
+    def after_restart(self, name: str, server: Any) -> None:
+        """A server may forget what it has learnt since its last message, because no other server relies on that."""
+        self._next_ballot(name, server, self._sent.get(name, Ballot(server.term)), " in a restart")
+        self._look_at_log(name, server)
+
+    def _next_ballot(self, name: str, server: Any, old: Ballot, when: str) -> None:
+        new = Ballot(server.term, vote_of(server))
+        if new.term < old.term:
+            raise _broken(TERMS, f"{name} goes from term {old.term} back to {new.term}{when}")
+        if new.term == old.term and old.vote and new.vote != old.vote:
+            change = f"changes its vote to {new.vote}" if new.vote else "forgets that"
+            raise _broken(VOTES, f"{name} has voted for {old.vote} in term {old.term}, and {change}{when}")
+        self._ballots[name] = new
+
+    def _look_at_log(self, name: str, server: Any) -> None:
+        items = getattr(server, "log", None)
+        self._seen[name] = (items[:] if isinstance(items, list) else items, getattr(server, "commit", None))
+        if not self._layout.is_readable:
+            return
+        log = self._layout.log(server) or ()
+        commit = self._layout.commit(server) or 0
+        for position, entry in enumerate(log, 1):
+            if entry is not IN_SNAPSHOT:
+                self._demand_match(name, log[:position])
+                if position <= commit:
+                    self._demand_agreement(name, position, entry)
+
+    def _demand_match(self, name: str, log: Log) -> None:
+        """Each entry is compared with its predecessor, so by induction the logs are equal up to it."""
+        position, term = len(log), log[-1].term
+        other, theirs = self._entries.setdefault((position, term), (name, log))
+        ours, theirs_end = log[-2:], theirs[-2:]
+        if IN_SNAPSHOT in (ours[0], theirs_end[0]):
+            ours, theirs_end = ours[-1:], theirs_end[-1:]
+        if ours != theirs_end:
+            both = f"{name} has {show(log)}, and {other} has had {show(theirs)}"
+            raise _broken(LOGS, f"{both}. Logs with the same term at position {position} must be equal up to there")
+
+    def _demand_agreement(self, name: str, position: int, entry: Entry) -> None:
+        other, theirs = self._committed.setdefault(position, (name, entry))
+        if entry != theirs:
+            claim = f"{name} takes {show((entry,))} for committed at position {position}"
+            raise _broken(COMMITS, f"{claim}, where {other} has committed {show((theirs,))}")
+
+
+def unchecked(layout: Layout) -> dict[str, str]:
+    """For each invariant that cannot be checked, what the server lacks."""
+    lacks = {}
+    if not layout.has_vote:
+        lacks[VOTES] = "`voted_for`, with a name or None"
+    if not layout.is_readable:
+        wanted = "`snapshot_index`, the count of the entries that it has dropped"
+        lacks[LOGS] = lacks[COMMITS] = wanted if layout.compacts else "`log`, a list of entries with a term"
+    elif not layout.has_commit:
+        lacks[COMMITS] = "`commit`, the count of the committed entries"
+    return lacks
+
+
+def _broken(invariant: str, detail: str) -> Broken:
+    return Broken(f"The invariant “{invariant}” is broken", detail)

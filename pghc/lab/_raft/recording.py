@@ -1,0 +1,105 @@
+"""A world that records each call of a server. Only a failed run is played in it, so a green check pays nothing."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from pghc.lab._printing import new_case, printed
+from pghc.lab._raft.attributes import state_of
+from pghc.lab._raft.world import World
+
+Message = dict[str, Any]
+#: The old value of a new attribute, and the new value of one that is gone.
+UNSET = ...
+
+
+@dataclass
+class Call:
+    """``step`` counts from 1, and is 0 for the first start. ``event``: "start", "restart", "alarm" or "message".
+
+    ``changed``: each attribute's old and new value. ``saved``: the last value that went to the disk, if the disk has
+    changed. ``is_saved_late``: only after the last message. ``sent``: each receiver and message.
+    """
+
+    step: int
+    server: str
+    event: str
+    sender: str | None = None
+    message: Message | None = None
+    changed: dict[str, tuple[object, object]] = field(default_factory=dict)
+    loaded: object = None
+    saved: object = None
+    is_saved_late: bool = False
+    sent: list[tuple[str, Message]] = field(default_factory=list)
+    printed: str = ""
+
+
+class RecordingWorld(World):
+    """``record`` gets each call with its server, also one that fails."""
+
+    def __init__(self, record: Callable[[Call, Any], None], *arguments: Any, **options: Any) -> None:
+        self._record = record
+        self._step = 0
+        self._sent: list[tuple[str, Message]] = []
+        self._states: dict[str, dict[str, object]] = {}
+        super().__init__(*arguments, **options)
+
+    def begin_step(self) -> None:
+        self._step += 1
+        super().begin_step()
+
+    def restart(self, name: str) -> None:
+        call = Call(self._step, name, "restart" if self._step else "start")
+        call.loaded = json.loads(self._saved_before_sending[name])
+        with self._recorded(call, self._saved_before_sending[name]):
+            super().restart(name)
+
+    def ring(self, name: str) -> None:
+        with self._recorded(Call(self._step, name, "alarm"), self._disks[name].text):
+            super().ring(name)
+
+    def _arrive(self, sender: str, receiver: str, message: Message) -> None:
+        call = Call(self._step, receiver, "message", sender, _copy(message))
+        with self._recorded(call, self._disks[receiver].text):
+            super()._arrive(sender, receiver, message)
+
+    def _send(self, sender: str, receiver: str, message: Message) -> None:
+        super()._send(sender, receiver, message)
+        self._sent.append((receiver, _copy({**message})))
+
+    @contextmanager
+    def _recorded(self, call: Call, old_disk: str) -> Iterator[None]:
+        name = call.server
+        self._sent = call.sent
+        new_case()
+        try:
+            yield
+        finally:
+            call.printed = printed()
+            disk = self._disks[name].text
+            if disk != old_disk:
+                call.saved = json.loads(disk)
+                call.is_saved_late = bool(call.sent) and disk != self._saved_before_sending[name]
+            server = self.servers.get(name)  # None if its constructor has failed
+            state = state_of(server)
+            call.changed = _changes(self._states.get(name, {}), state)
+            self._states[name] = state
+            self._record(call, server)
+
+
+def _changes(old: dict[str, object], new: dict[str, object]) -> dict[str, tuple[object, object]]:
+    changes = {}
+    for name in old | new:
+        before, after = old.get(name, UNSET), new.get(name, UNSET)
+        if before != after:
+            changes[name] = (before, after)
+    return changes
+
+
+def _copy(message: Message) -> Message:
+    """As it is on a link."""
+    return dict(json.loads(json.dumps(message)))

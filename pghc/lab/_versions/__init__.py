@@ -1,0 +1,38 @@
+"""Python keeps a function after its code has changed. A check must never judge such an older version.
+
+=========  ==========================================================
+``cells``  knows which objects come from an earlier text of a cell
+``files``  imports the reader's files again after they have changed
+``parts``  finds the classes, functions and modules that an answer uses
+=========  ==========================================================
+"""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from pghc.errors import BadInput
+from pghc.lab._extras import current_shell
+from pghc.lab._versions import cells, files
+from pghc.lab._versions.parts import parts_of
+
+T = TypeVar("T")
+
+
+def newest(answer: T) -> T:
+    """The answer itself, or its new version if its file has changed. Raises `BadInput` if it has outdated parts."""
+    answer = files.newest(answer)
+    for part in parts_of(answer):
+        cells.demand_current(part)
+        if file := files.changed_file_of(part):
+            what = f"{file.name} has changed, and your code in this notebook still uses the older version"
+            raise BadInput(what, "Run the cell that imports it again, and then the cells with that code.")
+    return answer
+
+
+# The first cell of each lesson imports this module, so it sees all cells with answers
+if shell := current_shell():
+    shell.events.register("pre_run_cell", cells.begins)
+    shell.events.register("pre_run_cell", files.follow_changes)
+    shell.events.register("post_run_cell", cells.ends)
+    shell.events.register("post_run_cell", files.remember_imports)

@@ -1,0 +1,98 @@
+"""The stages of the project "Raft from the paper". Each is a strict simulation without the faults of later stages."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import partial
+from typing import Any, NamedTuple
+
+from pghc.errors import BadInput
+from pghc.lab._raft.invariants import VOTES, Invariants, unchecked
+from pghc.lab._raft.judge import Broken, Rule
+from pghc.lab._raft.layout import Layout, layout_of
+from pghc.lab._raft.simulation import Simulation
+from pghc.lab._raft.steps import Step
+from pghc.lab._raft.trial import Trial, explained
+from pghc.lab.checking import Result, Wrong, checker
+from pghc.lab.checks._simulation import RUNS
+
+#: In the last stage, a log may keep this many committed entries.
+KEPT_ENTRIES = 2
+#: Without faults and with one request at a time, no log then has more entries than this.
+LONGEST_LOG = 6
+
+
+class Stage(NamedTuple):
+    """``without``: the kinds of steps that its runs lack."""
+
+    praise: str
+    sizes: Sequence[int] = (3,)
+    without: Collection[str] = ()
+    reads: bool = False
+
+
+STAGES = {
+    "election": Stage("No term had two leaders, and a quorum kept one.", without=("request", "retry", "restart")),
+    "replication": Stage("Each request got one number of its own, in real-time order.", without=("restart",)),
+    "restarts": Stage("Your servers kept their terms, votes and entries through restarts."),
+    "five servers": Stage("Your quorums are right for four and five servers.", sizes=(4, 5)),
+    "reads": Stage("All reads were linearizable.", sizes=(3, 5), reads=True),
+    "snapshots": Stage("Your logs stayed short, and no request lost its number.", sizes=(3, 5)),
+}
+
+
+def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None = None) -> Result:
+    """The class ``server`` passes this stage under the seeds below ``runs``, or under ``seed`` alone.
+
+    The stages are "election", "replication", "restarts", "five servers", "reads" and "snapshots". Raises `BadInput`.
+    """
+    if not isinstance(server, type):
+        raise BadInput("the project needs the class of a server", "Pass its name, without parentheses.")
+    if stage not in STAGES:
+        raise BadInput(f"there is no stage {stage!r}", f"The stages are {', '.join(STAGES)}.")
+    if runs < 1:
+        raise BadInput(f"runs={runs} would test nothing", "Pass at least 1.")
+    praise, sizes, without, reads = STAGES[stage]
+    trial = Trial(range(runs) if seed is None else [seed], sizes, reads, without)
+
+    def examine(server: type) -> str:
+        with trial.stopping_endless([server], None):
+            layout = layout_of(server)
+            rules: list[Any] = [partial(Invariants, layout)]
+            if stage == "snapshots":
+                _demand_short_logs(server)
+                rules.append(_Compacting)
+            trial.demand_no_failure(server, None, rules)
+        _demand_attributes(layout, stage)
+        return f"The stage “{stage}” is passed, in {trial.extent()}. {praise}"
+
+    return checker(examine)(server)
+
+
+def _demand_attributes(layout: Layout, stage: str) -> None:
+    for invariant, attribute in unchecked(layout).items():
+        if stage != "election" or invariant == VOTES:
+            raise Wrong(f"The invariant “{invariant}” cannot be checked. Give your server {attribute}.")
+
+
+def _demand_short_logs(server: type) -> None:
+    """Judged without `commit`, which a server may never raise."""
+    simulation = Simulation(server, "ABC", 0, None, [_ShortLogs])
+    steps = [Step("calm", "ABC")] * (3 * LONGEST_LOG)
+    if broken := simulation.play(steps):
+        raise explained(simulation, steps, broken, has_seed=False)
+
+
+class _ShortLogs(Rule):
+    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
+        if (length := len(getattr(server, "log", ()))) > LONGEST_LOG:
+            why = "although each request was committed before the next one came"
+            raise Broken("A log keeps growing", f"{name} has {length} entries, {why}. It may have {LONGEST_LOG}")
+
+
+class _Compacting(Rule):
+    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
+        commit, dropped = getattr(server, "commit", 0), getattr(server, "snapshot_index", 0)
+        if commit - dropped > KEPT_ENTRIES:
+            detail = f"{name} has commit = {commit} and snapshot_index = {dropped}. They may differ by {KEPT_ENTRIES}"
+            raise Broken("A log keeps committed entries", detail)
