@@ -55,8 +55,8 @@ def test_a_typical_mistake_is_red_for_its_reason(exercise, part, instead, becaus
     assert because in said
 
 
-def test_a_check_shows_only_the_first_displays_of_an_answer(exercise):
+def test_a_check_shows_only_some_displays_of_an_answer(exercise):
     for _ in range(2):
         said = exercise.answer("visible", "def visible(comments):\n    display(*['debug'] * 100)")
-        assert said.count("'debug'") == 5
-        assert "hides the rest" in said
+        assert said.count("'debug'") == 20
+        assert "hides the lines in between" in said

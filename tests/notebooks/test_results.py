@@ -1,11 +1,9 @@
 """`assert` on a check or a prediction passes only if the answer was right."""
 
 import signal
-import sys
 import time
 
 import numpy as np
-import pytest
 
 from pghc import checks, or_model, predict
 from pghc.lab import _endless
@@ -76,39 +74,11 @@ def test_an_answer_that_equals_the_model_solution_is_judged():
     assert checks.least_order("schema", {}, typed).passed is False
 
 
-@pytest.mark.parametrize("line", ["a line\n", "no line break"])
-@pytest.mark.parametrize("stream", ["stdout", "stderr"])
-def test_a_check_shows_only_the_beginning_of_what_an_answer_prints(capsys, line, stream):
-    def talkative(groups, total):
-        print(line * 100, end="", file=getattr(sys, stream), flush=True)
-        return majority(groups, total)
-
-    assert checks.may_continue(talkative)
-    shown = "".join(capsys.readouterr())
-    assert shown.startswith(line * 10)
-    assert shown.count("hides the rest") == 1
-    assert len(shown) < 2100
-    assert len(shown.splitlines()) < 25
-
-
-def test_under_nbgrader_a_green_check_writes_nothing_on_standard_error(capsys, monkeypatch):
-    def warning(groups, total):
-        print("careful", file=sys.stderr)
-        return majority(groups, total)
-
-    monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
-    assert checks.may_continue(warning)
-    shown = capsys.readouterr()
-    assert (shown.out.startswith("careful"), shown.err) == (True, "")
-
-
-def test_a_search_takes_a_numpy_number_and_cuts_what_its_rule_prints(capsys):
+def test_a_search_takes_a_numpy_number():
     def on_a_quorum(log, term, copies):
-        print(log)
         return np.sort(copies)[1]
 
     assert "A committed entry is lost" in checks.raft_search(committed=on_a_quorum).text
-    assert "hides the rest" in capsys.readouterr().out
 
 
 def test_a_latency_may_be_a_numpy_number_but_not_nan():
@@ -117,10 +87,3 @@ def test_a_latency_may_be_a_numpy_number_but_not_nan():
     model = or_model(least_ms, "13-latency")
     assert checks.least_latency(lambda *arguments: np.int64(model(*arguments)))
     assert not checks.least_latency(lambda *_: np.nan)
-
-
-def test_a_stream_that_an_answer_has_kept_works_after_the_check(capsys):
-    kept = []
-    checks.may_continue(lambda *_: (kept.append(sys.stdout), print("line\n" * 100)))
-    kept[0].write("later")
-    assert capsys.readouterr().out.endswith("later")

@@ -21,11 +21,12 @@ T = TypeVar("T")
 
 
 class Loaded(NamedTuple):
-    """``content``: that of the file when it was imported, or None if that is not known."""
+    """``content``: of the file when we first saw the module. ``is_certain``: Python has imported just that."""
 
     module: ModuleType
     file: Path
-    content: bytes | None
+    content: bytes
+    is_certain: bool
 
 
 #: By the name of each imported module. None for one that is not the reader's.
@@ -65,7 +66,7 @@ def folder_of(module: ModuleType) -> Path:
 def newest(answer: T) -> T:
     """The version of a function or class that its file has now. Raises `BadInput` if that cannot be imported."""
     loaded = _beside(answer)
-    may_have_changed = any(each.content is None for each in loaded)
+    may_have_changed = not all(each.is_certain for each in loaded)
     is_in_file = any(answer is value for each in loaded for value in vars(each.module).values())
     if any(map(_has_changed, loaded)) or (may_have_changed and is_in_file):
         _import_again(loaded)
@@ -124,13 +125,13 @@ def _described(name: str, *, is_new: bool) -> Loaded | None:
     file = Path(path)
     if file.suffix != ".py" or not file.is_file():
         return None
-    is_known = is_new or file.stat().st_mtime < psutil.Process().create_time()
-    return Loaded(module, file, file.read_bytes() if is_known else None)
+    is_certain = is_new or file.stat().st_mtime < psutil.Process().create_time()
+    return Loaded(module, file, file.read_bytes(), is_certain)
 
 
 def _has_changed(loaded: Loaded) -> bool:
     with suppress(FileNotFoundError):  # then the imported version is the only one
-        return loaded.content is not None and loaded.content != loaded.file.read_bytes()
+        return loaded.content != loaded.file.read_bytes()
     return False
 
 
@@ -151,6 +152,7 @@ def _import_again(loaded: list[Loaded]) -> None:
     for name, each in old.items():
         _loaded[name] = _described(name, is_new=True)
         _mark_outdated(each)
+    remember_imports()  # the new versions may import further files
 
 
 def _mark_outdated(loaded: Loaded) -> None:

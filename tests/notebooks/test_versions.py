@@ -1,0 +1,141 @@
+"""In a real kernel, a check judges the code that is on the screen or in the file, and shows its progress."""
+
+import subprocess
+import sys
+
+import pytest
+from jupyter_client.manager import start_new_kernel
+
+RIGHT = "def answer(groups, total):\n    return next((g for g in groups if 2 * len(g) > total), None)\n"
+WRONG = RIGHT.replace("> total", "< total")  # of the same size, so that Python would take its cached bytecode
+CHECK = "checks.may_continue(answer)"
+
+
+class Notebook:
+    def __init__(self, client, folder):
+        self.client, self.folder = client, folder
+
+    def messages(self, code, cell=None):
+        """``cell``: the id that JupyterLab sends with a cell. nbclient sends none."""
+        request = self.client.session.msg("execute_request", {"code": code, "silent": False, "stop_on_error": False})
+        request["metadata"] = {"cellId": cell} if cell else {}
+        self.client.shell_channel.send(request)
+        while True:
+            message = self.client.get_iopub_msg(timeout=120)
+            if message["parent_header"].get("msg_id") == request["header"]["msg_id"]:
+                if message["content"].get("execution_state") == "idle":
+                    return
+                yield message["content"]
+
+    def run(self, code, cell=None):
+        texts = [each.get("text") or each.get("data", {}).get("text/plain", "") for each in self.messages(code, cell)]
+        return "".join(texts)
+
+
+@pytest.fixture(scope="module")
+def notebook(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("notebook")
+    manager, client = start_new_kernel(cwd=str(folder), startup_timeout=300)
+    try:
+        notebook = Notebook(client, folder)
+        notebook.run("from pghc import checks, or_model")
+        yield notebook
+    finally:
+        client.stop_channels()
+        manager.shutdown_kernel(now=True)
+
+
+@pytest.mark.parametrize(
+    ("edited", "cell"),
+    [
+        (RIGHT.replace("):", ")"), "a"),
+        (RIGHT.replace("):", ")"), None),
+        (f"import nothing\n{WRONG}", "a"),
+        (f"import nothing\n{WRONG}", None),
+        (RIGHT.replace("answer", "anwser"), "a"),
+        (RIGHT.replace("def", "deff"), "a"),
+    ],
+)
+def test_after_a_cell_has_failed_to_replace_an_answer_the_old_one_is_not_judged(notebook, edited, cell):
+    notebook.run(RIGHT, cell)
+    assert notebook.run(CHECK).startswith("GREEN")
+    notebook.run(edited, cell)
+    assert notebook.run(CHECK).startswith("RED: Your answer was not checked: `answer` is older than its cell")
+    assert "continues with an older version" in notebook.run("or_model(answer, '03-quorum');")
+    notebook.run(RIGHT, cell)
+    assert notebook.run(CHECK).startswith("GREEN")
+
+
+def test_nor_is_one_whose_helper_or_whose_sql_is_old(notebook):
+    notebook.run(RIGHT.replace("answer", "helper") + "\nSQL = 'true or false'", "helper")
+    notebook.run("def answer(*arguments):\n    return [helper(*arguments) for _ in 'x'][0]", "a")
+    assert notebook.run(CHECK).startswith("GREEN")
+    notebook.run("def helper(:\nSQL = 'true", "helper")
+    assert "`helper` is older than its cell" in notebook.run(CHECK)
+    assert "`SQL` is older than its cell" in notebook.run("checks.may_deliver('no lab', SQL)")
+
+
+def test_a_class_is_old_if_its_base_has_changed_but_not_if_that_cell_only_ran_again(notebook):
+    check = "checks.raft_simulation(Mine, runs=1)"
+    notebook.run("class Base: x = 1", "base")
+    notebook.run("class Mine(Base): pass", "mine")
+    notebook.run("class Base: x = 1", "base")
+    assert "not checked" not in notebook.run(check)
+    notebook.run("class Base: x = 2", "base")
+    assert "still builds on an older `Base`" in notebook.run(check)
+
+
+def test_a_failure_after_the_definition_or_in_another_cell_leaves_an_answer_current(notebook):
+    notebook.run(f"{RIGHT}1 / 0", "a")
+    notebook.run("answer = or_model(answer, '03-quorum')\n1 / 0", "experiment")
+    notebook.run("other = answer", "scratch")
+    notebook.run("print(", "scratch")
+    assert notebook.run(CHECK).startswith("GREEN")
+
+
+def test_a_check_takes_the_newest_version_of_a_file_and_of_its_neighbour(notebook):
+    mine, limits = notebook.folder / "mine.py", notebook.folder / "limits.py"
+    limits.write_text("FACTOR = 2")
+    mine.write_text(RIGHT)
+    notebook.run("from mine import answer", "import")
+    for text, said in [(WRONG, "RED: For groups"), (RIGHT, "GREEN"), ("def", "SyntaxError"), ("", "no longer has")]:
+        mine.write_text(text)
+        assert said in notebook.run(CHECK)
+    mine.write_text(f"from limits import FACTOR\n{RIGHT.replace('2 *', 'FACTOR *')}")
+    assert notebook.run(CHECK).startswith("GREEN")
+    limits.write_text("FACTOR = 1")
+    assert notebook.run(CHECK).startswith("RED: For groups")
+
+
+def test_a_function_that_uses_a_changed_file_needs_its_import_again(notebook):
+    file = notebook.folder / "rules.py"
+    file.write_text(RIGHT)
+    cell = "import rules\ndef answer(*arguments):\n    return rules.answer(*arguments)"
+    notebook.run(cell, "a")
+    assert notebook.run(CHECK).startswith("GREEN")
+    file.write_text(WRONG)
+    assert "rules.py has changed" in notebook.run(CHECK)
+    file.write_text(f"{WRONG}\n")
+    notebook.run(cell, "a")
+    assert notebook.run(CHECK).startswith("RED: For groups")
+
+
+def test_a_program_gets_the_newest_version_too(tmp_path):
+    (tmp_path / "mine.py").write_text(RIGHT)
+    program = f"""
+from mine import answer
+open("mine.py", "w").write({WRONG!r})
+from pghc import checks
+print({CHECK}.colour)
+open("mine.py", "w").write({RIGHT!r})
+print({CHECK}.colour)
+"""
+    assert subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True) == "red\ngreen\n"
+
+
+def test_a_long_check_shows_a_line_of_progress_and_takes_it_away(notebook):
+    notebook.run("import time\ndef answer(log, term, copies):\n    time.sleep(4)", "a")
+    shown = [each["data"] for each in notebook.messages("checks.raft_commit(answer)") if "data" in each]
+    assert shown[0]["text/plain"].startswith("checking (0:0")
+    assert shown[-2] == {}
+    assert shown[-1]["text/plain"].startswith("RED")

@@ -1,0 +1,89 @@
+"""``strict=True`` finds a mistake at the call that does the damage, and accepts right servers of any design."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pghc import checks
+from pghc.lab._raft.invariants import Invariants
+from pghc.lab._raft.judge import Broken
+from pghc.lab._raft.layout import Layout, layout_of
+from tests.helpers import raft_mistakes as mistakes
+from tests.helpers.raft_snapshots import Snapshotting
+
+ALL = mistakes.CLASSIC | mistakes.UNSEEN
+
+
+@pytest.mark.parametrize(
+    ("mistake", "invariant"),
+    [
+        (ALL["forgets its term in a restart"], "a term never falls"),
+        (ALL["forgets its vote in a restart"], "a vote lasts for its term"),
+        (ALL["a heartbeat clears the vote"], "a vote lasts for its term"),
+        (ALL["votes twice"], "a vote lasts for its term"),
+        ((' or (before > 0 and log[before - 1]["term"] != term_before)', ""), "logs match"),
+        (("sorted(copies)[1]", "max(copies)"), "committed entries agree"),
+    ],
+)
+def test_the_message_names_the_invariant(raft, mistake, invariant):
+    result = checks.raft_simulation(raft(*mistake)["Server"], strict=True, runs=300)
+    assert result.text.startswith(f"The invariant “{invariant}” is broken")
+
+
+def test_without_it_a_mistake_that_breaks_no_promise_in_its_run_stays_green(raft):
+    server = raft(*ALL["a heartbeat clears the vote"])["Server"]
+    assert checks.raft_simulation(server, seed=0)
+    assert not checks.raft_simulation(server, seed=0, strict=True)
+
+
+@pytest.mark.parametrize("runs", [40, pytest.param(3000, marks=pytest.mark.exhaustive)])
+def test_the_lessons_server_keeps_all_four(raft, runs):
+    result = checks.raft_simulation(raft()["Reading"], sizes=[3, 4, 5], reads=True, strict=True, runs=runs)
+    assert result.text.endswith("a term never falls, a vote lasts for its term, logs match, committed entries agree.")
+
+
+def test_a_green_result_says_what_it_could_not_check():
+    result = checks.raft_simulation(Snapshotting, strict=True, runs=40)
+    assert result.passed
+    assert "held after each call: a term never falls. " in result.text
+    assert "“Logs match” was not checked, because the server has no `snapshot_index`" in result.text
+    assert "no `voted_for`" in result.text
+
+
+@pytest.mark.parametrize(
+    ("dummies", "no_commit", "form"),
+    [
+        (1, 0, lambda term, request: [term, request]),
+        (0, -1, lambda term, request: (request, term)),
+        (1, 1, lambda term, request: SimpleNamespace(term=term, command=request)),
+        (0, 0, lambda term, request: {"term": term, "request": request, "applied": object()}),
+    ],
+)
+def test_a_log_of_another_form_is_read_alike(dummies, no_commit, form):
+    def server(request, commit):
+        log = [form(0, None)] * dummies + [form(1, None), form(len(request), request)]
+        return SimpleNamespace(term=9, log=log, commit=no_commit + commit)
+
+    invariants = Invariants(Layout("log", dummies, no_commit, is_readable=True))
+    invariants.after_restart("A", server("tea", 2))
+    invariants.after_restart("B", server("tea", 2))
+    invariants.after_restart("C", server("milk", 1))
+    with pytest.raises(Broken, match=r"C takes \[milk \(term 4\)\] for committed at position 2"):
+        invariants.after_call("C", server("milk", 2), has_sent=False)
+
+
+def test_a_dummy_entry_and_another_name_are_found_by_watching_the_server(raft):
+    dummy = raft("(0, None, [])", '(0, None, [{"term": 0, "request": None}])')["Server"]
+    assert layout_of(dummy).dummies == 1
+    renamed = layout_of(raft("self.log", "self.journal")["Server"])
+    assert (renamed.attribute, renamed.is_readable) == ("journal", False)
+
+
+def test_a_server_may_forget_only_what_it_has_not_yet_told_another():
+    invariants = Invariants(Layout())
+    invariants.after_restart("A", SimpleNamespace(term=0))
+    invariants.after_call("A", SimpleNamespace(term=1), has_sent=True)
+    invariants.after_call("A", SimpleNamespace(term=2), has_sent=False)
+    invariants.after_restart("A", SimpleNamespace(term=1))
+    with pytest.raises(Broken, match="from term 1 back to 0 in a restart"):
+        invariants.after_restart("A", SimpleNamespace(term=0))
