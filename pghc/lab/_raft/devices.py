@@ -8,6 +8,9 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+#: Like `json.dumps`, on which a simulation spends a quarter of its time. A cycle raises RecursionError.
+to_json = json.JSONEncoder(check_circular=False, separators=(",", ":")).encode
+
 
 class Clock:
     """``now()`` is the time in seconds."""
@@ -46,4 +49,4 @@ class MemoryDisk:
         return json.loads(self.text)
 
     def save(self, value: object) -> None:
-        self.text = json.dumps(value)
+        self.text = to_json(value)

@@ -5,6 +5,7 @@ Leader Completeness is not among them, because it is an exercise of lesson 16.
 
 from __future__ import annotations
 
+from copy import copy
 from typing import Any, NamedTuple
 
 from pghc.lab._raft.judge import Broken, Rule
@@ -22,6 +23,15 @@ class Ballot(NamedTuple):
     vote: str | None = None
 
 
+class Seen(NamedTuple):
+    """A server's `log` and `commit` as it has them, and as its layout reads them."""
+
+    items: object = None
+    commit: object = None
+    log: Log = ()
+    committed: int = 0
+
+
 class Invariants(Rule):
     """Those of one run. An invariant is left out if the server lacks its attributes: see `unchecked`."""
 
@@ -29,7 +39,7 @@ class Invariants(Rule):
         self._layout = layout
         self._ballots: dict[str, Ballot] = {}
         self._sent: dict[str, Ballot] = {}  # when each server last sent to another
-        self._seen: dict[str, tuple[object, object]] = {}  # its log and its commit
+        self._seen: dict[str, Seen] = {}
         self._entries: dict[tuple[int, int], tuple[str, Log]] = {}  # by position and term: a server, its log up to it
         self._committed: dict[int, tuple[str, Entry]] = {}  # by position: the first server that said so, the entry
 
@@ -39,13 +49,16 @@ class Invariants(Rule):
             self._next_ballot(name, server, old, "")
         if has_sent:
             self._sent[name] = self._ballots[name]
-        if (getattr(server, "log", None), getattr(server, "commit", None)) != self._seen[name]:
-            self._look_at_log(name, server)
+        if seen := self._seen.get(name):
+            has_changed = getattr(server, "log", None) != seen.items or getattr(server, "commit", None) != seen.commit
+            if has_changed:
+                self._look_at_log(name, server)
 
     def after_restart(self, name: str, server: Any) -> None:
         """A server may forget what it has learnt since its last message, because no other server relies on that."""
         self._next_ballot(name, server, self._sent.get(name, Ballot(server.term)), " in a restart")
-        self._look_at_log(name, server)
+        if self._layout.is_readable:
+            self._look_at_log(name, server)
 
     def _next_ballot(self, name: str, server: Any, old: Ballot, when: str) -> None:
         new = Ballot(server.term, vote_of(server))
@@ -57,17 +70,19 @@ class Invariants(Rule):
         self._ballots[name] = new
 
     def _look_at_log(self, name: str, server: Any) -> None:
-        items = getattr(server, "log", None)
-        self._seen[name] = (items[:] if isinstance(items, list) else items, getattr(server, "commit", None))
-        if not self._layout.is_readable:
-            return
-        log = self._layout.log(server) or ()
-        commit = self._layout.commit(server) or 0
-        for position, entry in enumerate(log, 1):
-            if entry is not IN_SNAPSHOT:
+        """Only the entries that are new, or newly committed."""
+        old = self._seen.get(name, Seen())
+        items = copy(getattr(server, "log", None))
+        log = old.log if items == old.items and not self._layout.compacts else self._layout.log(server) or ()
+        commit = max(self._layout.commit(server) or 0, 0)
+        self._seen[name] = Seen(items, getattr(server, "commit", None), log, commit)
+        known = len(old.log) if log[: len(old.log)] == old.log else 0
+        for position in range(known + 1, len(log) + 1):
+            if log[position - 1] is not IN_SNAPSHOT:
                 self._demand_match(name, log[:position])
-                if position <= commit:
-                    self._demand_agreement(name, position, entry)
+        for position in range(min(known, old.committed) + 1, min(commit, len(log)) + 1):
+            if log[position - 1] is not IN_SNAPSHOT:
+                self._demand_agreement(name, position, log[position - 1])
 
     def _demand_match(self, name: str, log: Log) -> None:
         """Each entry is compared with its predecessor, so by induction the logs are equal up to it."""

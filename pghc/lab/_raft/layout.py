@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
@@ -111,7 +110,7 @@ def _entries(items: object, dummies: int) -> Log | None:
 
 def _entry(item: Any) -> Entry | None:
     """From a dictionary or an object with a `term`, or from a sequence with one whole number. The rest may change."""
-    if isinstance(item, Mapping):
+    if isinstance(item, dict):
         fields = item
     elif hasattr(item, "term"):
         fields = item._asdict() if hasattr(item, "_asdict") else attributes_of(item)

@@ -7,7 +7,7 @@ from functools import cache, partial
 from itertools import permutations
 from typing import Any
 
-from pghc.lab._raft.devices import Clock, MemoryDisk
+from pghc.lab._raft.devices import Clock, MemoryDisk, to_json
 from pghc.lab._raft.judge import Broken, Judge
 
 CLIENT = "client"
@@ -196,7 +196,7 @@ class World:
 
     def _send(self, sender: str, receiver: str, message: dict[str, Any]) -> None:
         self._saved_before_sending[sender] = self._disks[sender].text
-        text = json.dumps({**message})
+        text = to_json({**message})
         if receiver == CLIENT:
             self._answers.append(json.loads(text))
             self.events.append((sender, CLIENT, self._answers[-1]))
