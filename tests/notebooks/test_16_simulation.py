@@ -56,3 +56,19 @@ def test_a_read_without_an_entry_runs_on_the_real_servers(lesson: Lesson) -> Non
     lesson.run(PINGS.replace("Pinging", "Reading"))
     reads_as_the_text_says(lesson.rerun("real-reads"))
     assert "Valid: " in lesson.rerun("real")
+
+
+def test_a_server_in_a_file_runs_on_the_real_servers_in_its_newest_version(lesson: Lesson) -> None:
+    code = "\n".join(lesson.source(tag) for tag in ("process", "voter", "server"))
+    changed = code.replace("enumerate(self.numbered(), 1)", "enumerate(self.numbered(), 7)")
+    said = lesson.output_of(
+        f"""
+from pathlib import Path
+Path("my_raft.py").write_text({code!r})
+import my_raft
+Path("my_raft.py").write_text({changed!r})
+with checks.raft_servers(lab, my_raft.Server) as servers:
+    print(take_number(servers.client("us-east")))
+"""
+    )
+    assert said == "7\n"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -177,3 +178,46 @@ def test_a_released_configuration_gets_the_new_lines_and_a_changed_one_is_kept(c
     file.write_text(released)
     make()
     assert file.read_text() == today
+
+
+def hand_in_the_project(course, cluster, solutions, *, is_short):
+    """Each student's points. ``is_short``: with few runs, and without the real servers."""
+    project = "project-raft"
+    source = course / "source" / project / f"{project}.ipynb"
+    notebook = read(ROOT / "scripts/project" / source.name)
+    if is_short:
+        notebook.cells.pop()
+        for cell in notebook.cells:
+            cell.source = re.sub(r'^(display\(checks.*")\)', r"\1, runs=20)", cell.source)
+    nbformat.write(notebook, source)
+    nbgrader(course, cluster, "generate_assignment", project, "--force")
+    release = course / "release" / project
+    assert sorted(path.name for path in release.iterdir()) == [source.name, "raft.py"]
+    sent = course / "downloaded" / project / "archive"
+    sent.mkdir(parents=True)
+    for student, code in solutions.items():
+        (sent / f"{student}_{source.name}").write_bytes((release / source.name).read_bytes())
+        (sent / f"{student}_raft.py").write_text(code or (release / "raft.py").read_text())
+    nbgrader(course, cluster, "zip_collect", project)
+    nbgrader(course, cluster, "autograde", project)
+    return scores(course, cluster, project)
+
+
+SOLUTION = (ROOT / "tests/helpers/raft_project.py").read_text()
+WITHOUT_DISK = SOLUTION.replace("self.disk.save(state)", "pass")
+
+
+def test_the_project_is_marked_on_the_students_file(course, running_cluster, tmp_path):
+    copy = shutil.copytree(course, tmp_path / "course")
+    assert hand_in_the_project(copy, running_cluster, {"ann_lee": WITHOUT_DISK}, is_short=True)["ann_lee"] == (9, 20)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.timeout(3600)
+def test_a_full_a_half_and_an_empty_project_get_their_points(course, running_cluster):
+    solutions = {"full": SOLUTION, "half": WITHOUT_DISK, "empty": None}
+    points = hand_in_the_project(course, running_cluster, solutions, is_short=False)
+    assert [points[student] for student in solutions] == [(20, 20), (9, 20), (0, 20)]
+    for student in ("full", "half"):
+        last_cell = read(course / "autograded" / student / "project-raft/project-raft.ipynb").cells[-1]
+        assert last_cell.outputs[-1].data["text/plain"].startswith("Valid: ")
