@@ -54,6 +54,8 @@ def notebook(tmp_path_factory):
         (f"import nothing\n{WRONG}", None),
         (RIGHT.replace("answer", "anwser"), "a"),
         (RIGHT.replace("def", "deff"), "a"),
+        (f'"""\n{RIGHT}"""', "a"),
+        (f"%%writefile unused.py\n{WRONG}", "a"),
     ],
 )
 def test_after_a_cell_has_failed_to_replace_an_answer_the_old_one_is_not_judged(notebook, edited, cell):
@@ -68,20 +70,22 @@ def test_after_a_cell_has_failed_to_replace_an_answer_the_old_one_is_not_judged(
 
 def test_nor_is_one_whose_helper_or_whose_sql_is_old(notebook):
     notebook.run(RIGHT.replace("answer", "helper") + "\nSQL = 'true or false'", "helper")
-    notebook.run("def answer(*arguments):\n    return [helper(*arguments) for _ in 'x'][0]", "a")
+    notebook.run("class Rules:\n    @staticmethod\n    def ask(*given): return helper(*given)", "rules")
+    notebook.run("def answer(*arguments):\n    return [Rules.ask(*arguments) for _ in 'x'][0]", "a")
     assert notebook.run(CHECK).startswith("GREEN")
     notebook.run("def helper(:\nSQL = 'true", "helper")
     assert "`helper` is older than its cell" in notebook.run(CHECK)
     assert "`SQL` is older than its cell" in notebook.run("checks.may_deliver('no lab', SQL)")
 
 
-def test_a_class_is_old_if_its_base_has_changed_but_not_if_that_cell_only_ran_again(notebook):
+@pytest.mark.parametrize("cell", ["base", None])
+def test_a_class_is_old_if_its_base_has_changed_but_not_if_that_cell_only_ran_again(notebook, cell):
     check = "checks.raft_simulation(Mine, runs=1)"
-    notebook.run("class Base: x = 1", "base")
+    notebook.run("class Base: x = 1", cell)
     notebook.run("class Mine(Base): pass", "mine")
-    notebook.run("class Base: x = 1", "base")
+    notebook.run("class Base: x = 1", cell)
     assert "not checked" not in notebook.run(check)
-    notebook.run("class Base: x = 2", "base")
+    notebook.run("class Base: x = 2", cell)
     assert "still builds on an older `Base`" in notebook.run(check)
 
 
@@ -107,17 +111,34 @@ def test_a_check_takes_the_newest_version_of_a_file_and_of_its_neighbour(noteboo
     assert notebook.run(CHECK).startswith("RED: For groups")
 
 
-def test_a_function_that_uses_a_changed_file_needs_its_import_again(notebook):
-    file = notebook.folder / "rules.py"
+@pytest.mark.parametrize(
+    ("name", "cell", "said"),
+    [
+        ("whole", "import whole\ndef answer(*given): return whole.answer(*given)", "RED: For groups"),
+        ("inner", "def answer(*given):\n    import inner\n    return inner.answer(*given)", "RED: For groups"),
+        ("part", "from part import answer as rule\ndef answer(*given): return rule(*given)", "part.py has changed"),
+    ],
+)
+def test_a_function_of_the_notebook_never_uses_an_older_file(notebook, name, cell, said):
+    file = notebook.folder / f"{name}.py"
     file.write_text(RIGHT)
-    cell = "import rules\ndef answer(*arguments):\n    return rules.answer(*arguments)"
     notebook.run(cell, "a")
     assert notebook.run(CHECK).startswith("GREEN")
     file.write_text(WRONG)
-    assert "rules.py has changed" in notebook.run(CHECK)
-    file.write_text(f"{WRONG}\n")
+    assert said in notebook.run(CHECK)
+    file.write_text(RIGHT)
     notebook.run(cell, "a")
-    assert notebook.run(CHECK).startswith("RED: For groups")
+    assert notebook.run(CHECK).startswith("GREEN")
+
+
+def test_the_readers_own_reload_works_and_hides_no_change(notebook):
+    file = notebook.folder / "again.py"
+    file.write_text("answer = lambda groups, total: None\nSQL = 'true or false'")
+    notebook.run("import again, importlib\nfrom again import answer, SQL", "a")
+    file.write_text(f"{RIGHT}SQL = 'new text;'")
+    assert notebook.run("importlib.reload(again).__name__") == "'again'"
+    assert notebook.run(CHECK).startswith("GREEN")
+    assert "final semicolon" in notebook.run("checks.may_deliver('no lab', SQL)")
 
 
 def test_a_program_gets_the_newest_version_too(tmp_path):

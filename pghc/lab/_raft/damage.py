@@ -27,6 +27,7 @@ class Examiner:
         self._quorum = len(names) // 2 + 1
         self._invariants = Invariants(layout)
         self._heard = {name: {name} for name in names}  # in its current term
+        self._alarms: dict[str, object] = {}
         self._sent_with: dict[str, Log] = dict.fromkeys(names, ())  # its log when it last sent to another server
 
     def damage_of(self, call: Call, server: Any) -> str:
@@ -35,6 +36,7 @@ class Examiner:
         new = self.servers[call.server] = self._layout.shown(call.server, server)
         has_sent = any(receiver != CLIENT for receiver, _ in call.sent)
         found = [self._invariant(call, server, has_sent=has_sent), self._election(call, old, new)]
+        found.append(self._same_alarm(call, server))
         self._has_positions = self._layout.log(server) is not None
         if self._has_positions:
             found += [self._shorter_log(call, old, new), self._commit(call, server, new), self._incomplete(new)]
@@ -68,10 +70,18 @@ class Examiner:
         heard = self._heard[new.name]
         if call.sender in self.servers:
             heard.add(str(call.sender))
+        if new.role == old.role == "leader" and new.term != old.term:
+            return f"{new.name} goes from term {old.term} to {new.term}, and stays the leader without an election"
         if new.role == "leader" and old.role != "leader" and len(heard) < self._quorum:
             count = f"only {len(heard)} of {len(self.servers)} servers, itself included"
             return f"{new.name} becomes the leader of term {new.term}, in which it has heard from {count}"
         return ""
+
+    def _same_alarm(self, call: Call, server: Any) -> str:
+        old = self._alarms.get(call.server)
+        self._alarms[call.server] = new = getattr(server, "alarm", None)
+        is_stuck = call.event == "alarm" and new == old and not call.has_raised
+        return f"{call.server}'s alarm rings, and is not set to a later time" if is_stuck else ""
 
     def _shorter_log(self, call: Call, old: Shown, new: Shown) -> str:
         if call.event == "restart":
@@ -106,10 +116,11 @@ class Examiner:
         if last == IN_SNAPSHOT:
             return ""
         copies = self._copies(count, last)
-        claim = f"{new.name} takes {show((last,))} for committed"
+        claim = f"{new.name} treats {show((last,))} as committed"
         if copies < self._quorum:
             return f"{claim}, which only {copies} of {len(self.servers)} servers have"
-        if new.role == "leader" and copies < len(self.servers) and not self._has_own_entry_on_quorum(new):
+        has_counted = new.role == "leader" and call.sender != CLIENT  # a retry may get what an earlier leader committed
+        if has_counted and copies < len(self.servers) and not self._has_own_entry_on_quorum(new):
             return f"{claim}, although no quorum has an entry of its own term {new.term}"
         return ""
 

@@ -106,7 +106,7 @@ def _positions(moment: Moment, count: int) -> range:
 def _legend(plot: Plot, moments: Sequence[Moment]) -> None:
     marks = [
         Patch(facecolor="white", edgecolor=GREY, label="entry"),
-        Patch(facecolor="white", edgecolor=INK, linewidth=2.2, label="committed entry"),
+        Patch(facecolor="white", edgecolor=INK, linewidth=2.2, label="entry that some server has committed"),
     ]
     if any(moment.lost for moment in moments):
         label = "a committed entry is missing here"
@@ -120,6 +120,8 @@ def _panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
     for row, server in enumerate(moment.servers):
         _name(axes, left, row, server)
         axes.plot([-0.04, -0.04], [row - 0.42, row + 0.42], color=GREY, linewidth=0.8)
+        if 0 < len(server.log) < positions[0]:
+            axes.text(0.1, row, f"ends at position {len(server.log)}", va="center", fontsize=8, color="#666666")
         for position, entry in enumerate(server.log, 1):
             if position in positions:
                 _box(axes, positions.index(position), row, entry, committed=(position, entry) in moment.committed)

@@ -92,14 +92,14 @@ class Invariants(Rule):
         if IN_SNAPSHOT in (ours[0], theirs_end[0]):
             ours, theirs_end = ours[-1:], theirs_end[-1:]
         if ours != theirs_end:
-            both = f"{name} has {show(log)}, and {other} has had {show(theirs)}"
+            both = f"{name} has {show(log)}, and {other} had {show(theirs)}"
             raise _broken(LOGS, f"{both}. Logs with the same term at position {position} must be equal up to there")
 
     def _demand_agreement(self, name: str, position: int, entry: Entry) -> None:
         other, theirs = self._committed.setdefault(position, (name, entry))
         if entry != theirs:
-            claim = f"{name} takes {show((entry,))} for committed at position {position}"
-            raise _broken(COMMITS, f"{claim}, where {other} has committed {show((theirs,))}")
+            claim = f"{name} has {show((entry,))} at position {position}, and its commit covers that position"
+            raise _broken(COMMITS, f"{claim}. But {other} has committed {show((theirs,))} there before")
 
 
 def unchecked(layout: Layout) -> dict[str, str]:

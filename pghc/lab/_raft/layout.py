@@ -10,7 +10,7 @@ from pghc.lab._raft.attributes import attributes_of
 from pghc.lab._raft.judge import Judge
 from pghc.lab._raft.moments import Shown
 from pghc.lab._raft.rules import BLANK, Entry, Log
-from pghc.lab._raft.world import World
+from pghc.lab._raft.world import NAMES, World, is_request
 
 #: Takes the place of each entry that a snapshot has replaced.
 IN_SNAPSHOT = Entry(0, "")
@@ -22,7 +22,8 @@ _REQUESTS = 100
 class Layout:
     """``attribute``: the name of the log. ``dummies`` and ``no_commit``: the log's length and `commit` at first.
 
-    ``compacts``: the server drops old entries. It must then count them in `snapshot_index`, or no position is known.
+    ``compacts``: the server may drop old entries. It must then count them in `snapshot_index`, or no position is known.
+    ``counts_dropped`` is false for a server that has a snapshot, but keeps its entries.
     ``is_readable``: the log is called `log`, and its entries and their positions are known.
     """
 
@@ -30,6 +31,7 @@ class Layout:
     dummies: int = 0
     no_commit: int = 0
     compacts: bool = False
+    counts_dropped: bool = True
     is_readable: bool = False
     has_vote: bool = False
     has_commit: bool = False
@@ -37,7 +39,7 @@ class Layout:
     def log(self, server: Any) -> Log | None:
         """The entries from position 1 on, or None if they cannot be read."""
         entries = _entries(getattr(server, self.attribute, None), self.dummies)
-        dropped = getattr(server, "snapshot_index", None) if self.compacts else 0
+        dropped = getattr(server, "snapshot_index", None if self.compacts else 0) if self.counts_dropped else 0
         if entries is None or type(dropped) is not int:
             return None
         return (IN_SNAPSHOT,) * dropped + entries
@@ -51,13 +53,13 @@ class Layout:
         log = self.log(server)
         if log is None:  # even without their positions, entries help the reader
             log = _entries(getattr(server, self.attribute, None), self.dummies) or ()
-        role, term = str(getattr(server, "role", "")), getattr(server, "term", 0)
-        return Shown(name, role, term, log, vote_of(server))
+        role = getattr(server, "role", "")
+        return Shown(name, str(getattr(role, "value", role)), getattr(server, "term", 0), log, vote_of(server))
 
 
 def vote_of(server: Any) -> str | None:
     vote = getattr(server, "voted_for", None)
-    return vote if vote and isinstance(vote, str) else None
+    return vote if isinstance(vote, str) and len(vote) == 1 and vote in NAMES else None
 
 
 def layout_of(server: type) -> Layout:
@@ -85,15 +87,18 @@ def layout_of(server: type) -> Layout:
 
 
 def _find_log(world: World, first_lengths: dict[str, int]) -> Layout:
-    """The list that has the first request on all servers. If `log` has lost that request, a snapshot has it."""
-    answered = list(world.judge.numbers)[:1]
+    """The list that has the first request on all servers. If `log` lacks that request, a snapshot may have it."""
+    first = world.judge.requests[:1]
     for name, dummies in first_lengths.items():
         logs = [_entries(getattr(each, name, None), dummies) for each in world.servers.values()]
         if None in logs:
             continue
-        all_have_it = all(any(entry.request in answered for entry in log or ()) for log in logs)
-        if name == "log" or all_have_it:
-            return Layout(name, dummies, compacts=bool(answered) and not all_have_it)
+        holders = [log for log in logs if any(entry.request in first for entry in log or ())]
+        # A server that fails early may have got no further than one copy
+        is_kept = len(holders) == len(logs) if len(world.judge.numbers) == _REQUESTS else bool(holders)
+        if name == "log" or is_kept:
+            keeps_them = is_kept and any(getattr(each, "snapshot_index", 0) for each in world.servers.values())
+            return Layout(name, dummies, compacts=not is_kept, counts_dropped=not keeps_them)
     return Layout()
 
 
@@ -122,7 +127,19 @@ def _entry(item: Any) -> Entry | None:
     term = fields.get("term")
     if type(term) is not int:
         return None
-    if "request" in fields:
-        return Entry(term, str(fields["request"] or BLANK))
-    texts = [value for value in fields.values() if isinstance(value, str)]
-    return Entry(term, texts[0] if texts else BLANK)
+    return Entry(term, _request_in(fields) or BLANK)
+
+
+def _request_in(value: object, depth: int = 3) -> str | None:
+    """The simulator knows its request ids, so they may be anywhere in an entry."""
+    if isinstance(value, str):
+        return value if is_request(value) else None
+    if value is None or isinstance(value, int) or depth == 0:
+        return None
+    if not isinstance(value, dict | list | tuple):
+        value = attributes_of(value)
+    parts = value.values() if isinstance(value, dict) else value
+    for part in parts:
+        if request := _request_in(part, depth - 1):
+            return request
+    return None

@@ -10,6 +10,7 @@ from typing import Any
 
 from pghc.lab._printing import new_case, printed
 from pghc.lab._raft.attributes import state_of
+from pghc.lab._raft.judge import Broken
 from pghc.lab._raft.world import World
 
 Message = dict[str, Any]
@@ -22,7 +23,8 @@ class Call:
     """``step`` counts from 1, and is 0 for the first start. ``event``: "start", "restart", "alarm" or "message".
 
     ``changed``: each attribute's old and new value. ``saved``: the last value that went to the disk, if the disk has
-    changed. ``is_saved_late``: only after the last message. ``sent``: each receiver and message.
+    changed. ``is_saved_late``: only after the last message. ``sent``: each receiver and message. ``time``: on the
+    server's clock. ``has_raised``: the call has not ended normally.
     """
 
     step: int
@@ -36,6 +38,8 @@ class Call:
     is_saved_late: bool = False
     sent: list[tuple[str, Message]] = field(default_factory=list)
     printed: str = ""
+    time: float = 0.0
+    has_raised: bool = False
 
 
 class RecordingWorld(World):
@@ -78,7 +82,11 @@ class RecordingWorld(World):
         new_case()
         try:
             yield
+        except BaseException as error:
+            call.has_raised = not isinstance(error, Broken)
+            raise
         finally:
+            call.time = self._times[name]
             call.printed = printed()
             disk = self._disks[name].text
             if disk != old_disk:

@@ -42,7 +42,7 @@ class Story:
                 self._unfold_last_step()
             if self.trace.damage is None:
                 self.trace.damage = (len(self.trace.calls) - 1, "")
-                self.moments[-1] = self.moments[-1]._replace(damage="It fails here")
+                self.moments[-1] = self.moments[-1]._replace(damage="The check notices the failure here")
         return broken
 
     def _after_call(self, call: Call, server: Any) -> None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from pghc.lab._raft.recording import Call
 
-COLUMNS = ("step", "server", "event", "sender", "message", "changed", "loaded", "saved", "sent", "printed")
+COLUMNS = ("step", "server", "time", "event", "sender", "message", "changed", "loaded", "saved", "sent", "printed")
 #: A step shows this many of its first calls, and of its last. The DataFrame has all.
 _SHOWN = 25
 _HEADINGS = ("call", "server", "gets", "changes", "saves", "sends", "prints")
@@ -34,7 +34,7 @@ class Trace:
 
         rows = [[getattr(call, column) for column in COLUMNS] for call in self.calls]
         frame = pd.DataFrame(rows, columns=list(COLUMNS), dtype=object)
-        return frame.astype({"step": int}).rename_axis("call")
+        return frame.astype({"step": int, "time": float}).rename_axis("call")
 
     def text(self) -> str:
         lines = [self._heading()]
@@ -82,8 +82,10 @@ class Trace:
                 continue
             for number in run:
                 rows.append(row_of(number, self.calls[number]))
-                if number == damaging:
-                    rows.append(f"↑ The damage: {damage}." if damage else "↑ It fails here.")
+                if number == damaging and damage:
+                    rows.append(f"↑ The damage: {damage}.")
+                elif damaging is not None and number == len(self.calls) - 1:
+                    rows.append("↑ The check notices the failure here.")
         return rows
 
     def _without_repeats(self, numbers: list[int]) -> list[int]:

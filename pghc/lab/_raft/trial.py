@@ -17,10 +17,8 @@ from pghc.lab._raft.simulation import Simulation
 from pghc.lab._raft.steps import Step, random_steps
 from pghc.lab._raft.story import Story
 from pghc.lab._raft.trace import Trace
-from pghc.lab._raft.world import CLIENT, World
+from pghc.lab._raft.world import CLIENT, NAMES, World
 from pghc.lab.checking import Wrong
-
-NAMES = "ABCDEFG"
 
 Run = tuple[Simulation, list[Step]]
 

@@ -10,6 +10,7 @@ from typing import Any
 from pghc.lab._raft.devices import Clock, MemoryDisk, to_json
 from pghc.lab._raft.judge import Broken, Judge
 
+NAMES = "ABCDEFG"
 CLIENT = "client"
 #: A quorum has this much simulated time to answer. Its clients ask again each second.
 CALM_SECONDS = 60
@@ -217,6 +218,11 @@ class World:
         self.calls += 1
         if self.calls > CALLS_PER_STEP:
             raise Broken("Your servers never rest", f"one step has over {CALLS_PER_STEP:,} messages and alarms")
+
+
+def is_request(text: str) -> bool:
+    """Whether a client of the simulation may use this id."""
+    return text.rstrip("0123456789") in (*_DRINKS, "read ")
 
 
 def _no_progress(task: str) -> Broken:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from pghc.errors import BadInput
 from pghc.lab._extras import current_shell
 from pghc.lab._versions import cells, files
 from pghc.lab._versions.parts import parts_of
@@ -24,9 +23,7 @@ def newest(answer: T) -> T:
     answer = files.newest(answer)
     for part in parts_of(answer):
         cells.demand_current(part)
-        if file := files.changed_file_of(part):
-            what = f"{file.name} has changed, and your code in this notebook still uses the older version"
-            raise BadInput(what, "Run the cell that imports it again, and then the cells with that code.")
+        files.demand_current(part)
     return answer
 
 

@@ -46,17 +46,20 @@ def ends(result: Any) -> None:
     if result is None:  # it was interrupted before it had a result
         return
     text = result.info.raw_cell
+    if text.lstrip().startswith("%%writefile"):
+        return
     values = current_shell().user_ns
     older = set(map(id, _before))
     for defined, assigned in _DEFINITION.findall(text):
         name = defined or assigned
         value = values.get(name)
-        if not (callable(value) or isinstance(value, str | list | tuple | set)):  # it can be no answer
+        is_notebooks_code = callable(value) and getattr(value, "__module__", None) == "__main__"
+        if not (is_notebooks_code or isinstance(value, str | list | tuple | set)):
             continue
         origin = _origins.get(id(value))
         if id(value) not in older:
             _origins[id(value)] = Origin(value, name, result.info.cell_id, text)
-        elif origin and origin.name == name and result.success:  # Python uses some equal strings again
+        elif origin and origin.name == name and result.success and not is_notebooks_code:  # an equal constant
             _origins[id(value)] = Origin(value, name, result.info.cell_id, text)
             _not_replaced.discard(id(value))
         elif origin and origin.name == name and origin.text != text:
@@ -71,10 +74,18 @@ def demand_current(value: object) -> None:
         return
     name = origin.name
     has_changed = _texts.get(origin.cell, origin.text) != origin.text
-    if not has_changed and id(value) not in _not_replaced:
+    if not has_changed and id(value) not in _not_replaced and not _has_rival(origin):
         return
     if current_shell().user_ns.get(name) is value:
         what = f"`{name}` is older than its cell, whose last run has failed or has not defined it"
         raise BadInput(what, "Correct that cell, and run it again.")
     what = f"your code still builds on an older `{name}` than the one on the screen"
     raise BadInput(what, f"Run the cells below `{name}` again, down to this one.")
+
+
+def _has_rival(origin: Origin) -> bool:
+    """Without ids of cells, a class is old once another text has made a class of that name which does not extend it."""
+    rival = current_shell().user_ns.get(origin.name)
+    if origin.cell or not isinstance(origin.value, type) or not isinstance(rival, type) or id(rival) not in _origins:
+        return False
+    return _origins[id(rival)].text != origin.text and not issubclass(rival, origin.value)

@@ -1,13 +1,10 @@
-"""Imports the reader's own files again after one of them has changed. Python itself imports each file only once."""
+"""Runs the reader's own files again after one of them has changed. Python itself imports each file only once."""
 
 from __future__ import annotations
 
-import importlib
 import linecache
 import sys
-import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import NamedTuple, TypeVar, cast
@@ -29,16 +26,28 @@ class Loaded(NamedTuple):
     is_certain: bool
 
 
+class Member(NamedTuple):
+    """A function, class or text that a module has or had. It keeps ``value`` alive, so that its id stays unique."""
+
+    value: object
+    module: ModuleType
+    name: str
+
+    @property
+    def is_outdated(self) -> bool:
+        return vars(self.module).get(self.name) is not self.value
+
+
 #: By the name of each imported module. None for one that is not the reader's.
 _loaded: dict[str, Loaded | None] = {}
-#: By their id, the replaced modules with their functions and classes, each with its file.
-_outdated: dict[int, tuple[object, Path]] = {}
+#: By the id of their value.
+_members: dict[int, Member] = {}
 #: The folders from which an answer has had code.
 _checked_folders: set[Path] = set()
 
 
 def remember_imports(_result: object = None) -> None:
-    """Note the files that a cell has just imported."""
+    """Note the files that have just been imported."""
     for name in sys.modules.keys() - _loaded.keys():
         _loaded[name] = _described(name, is_new=True)
 
@@ -48,7 +57,7 @@ def follow_changes(_cell: object = None) -> None:
     loaded = _in_folders(_checked_folders)
     if any(map(_has_changed, loaded)):
         with suppress(BadInput):
-            _import_again(loaded)
+            _reload(loaded)
 
 
 def own_modules(answer: object) -> list[ModuleType]:
@@ -64,29 +73,32 @@ def folder_of(module: ModuleType) -> Path:
 
 
 def newest(answer: T) -> T:
-    """The version of a function or class that its file has now. Raises `BadInput` if that cannot be imported."""
+    """The version of an answer that its file has now. Raises `BadInput` if that cannot be imported."""
     loaded = _beside(answer)
+    member = _members.get(id(answer))
     may_have_changed = not all(each.is_certain for each in loaded)
-    is_in_file = any(answer is value for each in loaded for value in vars(each.module).values())
-    if any(map(_has_changed, loaded)) or (may_have_changed and is_in_file):
-        _import_again(loaded)
-    if id(answer) not in _outdated or not isinstance(answer, type | FunctionType):
+    if any(map(_has_changed, loaded)) or (member and may_have_changed):
+        _reload(loaded)
+    if member is None:
         return answer
-    new = getattr(_module_of(answer), answer.__qualname__, None)
-    if new is None:
-        what = f"{_outdated[id(answer)][1].name} has changed, and no longer has `{answer.__qualname__}`"
+    if member.name not in vars(member.module):
+        what = f"{member.module.__name__}.py has changed, and no longer has `{member.name}`"
         raise BadInput(what, "Put it back, or import its new name.")
-    return cast(T, new)
+    return cast(T, vars(member.module)[member.name])
 
 
-def changed_file_of(part: object) -> Path | None:
-    """The file of an outdated module, function or class."""
-    return _outdated[id(part)][1] if id(part) in _outdated else None
+def demand_current(part: object) -> None:
+    """Raise `BadInput` if ``part`` comes from an earlier version of a file."""
+    if (member := _members.get(id(part))) and member.is_outdated:
+        what = f"{member.module.__name__}.py has changed, and your code still uses the older `{member.name}`"
+        raise BadInput(what, "Run the cell that imports it again, and then the cells with that code.")
 
 
 def _module_of(part: object) -> ModuleType | None:
     if isinstance(part, ModuleType):
         return part
+    if id(part) in _members:
+        return _members[id(part)].module
     return sys.modules.get(part.__module__) if isinstance(part, type | FunctionType) else None
 
 
@@ -101,6 +113,7 @@ def _beside(answer: object) -> list[Loaded]:
 
 
 def _in_folders(folders: set[Path]) -> list[Loaded]:
+    """In the order of ``sys.modules``, where a module comes after those that it imports."""
     if not folders:
         return []
     readers = filter(None, map(_look_up, list(sys.modules)))
@@ -125,8 +138,17 @@ def _described(name: str, *, is_new: bool) -> Loaded | None:
     file = Path(path)
     if file.suffix != ".py" or not file.is_file():
         return None
+    _note_members(module)
     is_certain = is_new or file.stat().st_mtime < psutil.Process().create_time()
     return Loaded(module, file, file.read_bytes(), is_certain)
+
+
+def _note_members(module: ModuleType) -> None:
+    for name, value in list(vars(module).items()):
+        is_its_code = callable(value) and getattr(value, "__module__", None) == module.__name__
+        is_sql = isinstance(value, str) and " " in value and name != "__doc__"  # Python shares texts of one word
+        if is_its_code or is_sql:
+            _members.setdefault(id(value), Member(value, module, name))
 
 
 def _has_changed(loaded: Loaded) -> bool:
@@ -135,39 +157,36 @@ def _has_changed(loaded: Loaded) -> bool:
     return False
 
 
-def _import_again(loaded: list[Loaded]) -> None:
-    """New modules keep no name that was deleted from a file, unlike those of `importlib.reload`."""
-    old = {each.module.__name__: each for each in loaded if each.file.exists()}
-    for name in old:
-        del sys.modules[name]
+def _reload(loaded: list[Loaded]) -> None:
+    """All modules get their new content, or none does."""
+    loaded = [each for each in loaded if each.file.exists()]
+    changed = [each for each in loaded if _has_changed(each)]
+    first = changed if len(loaded) > 1 else []  # an earlier module may have begun to import a later one
+    old_names = [dict(vars(each.module)) for each in loaded]
+    for each in loaded:
+        _note_members(each.module)  # the reader may have reloaded it
     linecache.checkcache()
     try:
-        with _without_old_bytecode():
-            for name in old:
-                importlib.import_module(name)
+        for each in [*first, *loaded]:
+            _run_again(each)
     except (Exception, SystemExit) as error:
-        sys.modules.update({name: each.module for name, each in old.items()})  # the next check tries again
+        for each, names in zip(loaded, old_names, strict=True):
+            vars(each.module).clear()
+            vars(each.module).update(names)
         what = f"your file has changed, and cannot be imported: {raised(error)}"
         raise BadInput(what, "Correct it, and save it.") from error
-    for name, each in old.items():
-        _loaded[name] = _described(name, is_new=True)
-        _mark_outdated(each)
+    for each in loaded:
+        _loaded[each.module.__name__] = _described(each.module.__name__, is_new=True)
     remember_imports()  # the new versions may import further files
 
 
-def _mark_outdated(loaded: Loaded) -> None:
-    _outdated[id(loaded.module)] = (loaded.module, loaded.file)
-    for value in vars(loaded.module).values():
-        if isinstance(value, type | FunctionType) and value.__module__ == loaded.module.__name__:
-            _outdated[id(value)] = (value, loaded.file)
-
-
-@contextmanager
-def _without_old_bytecode() -> Iterator[None]:
-    """Python takes cached bytecode for current if its file has the same size, and changed within the same second."""
-    usual = sys.pycache_prefix
-    with tempfile.TemporaryDirectory(prefix="pghc-bytecode-") as sys.pycache_prefix:
-        try:
-            yield
-        finally:
-            sys.pycache_prefix = usual
+def _run_again(loaded: Loaded) -> None:
+    """`importlib.reload` would keep deleted names, and take old bytecode after a quick edit of the same length."""
+    names = vars(loaded.module)
+    for name in list(names):
+        is_submodule = f"{loaded.module.__name__}.{name}" in sys.modules
+        if not name.startswith("__") and not is_submodule:
+            del names[name]
+    code = compile(loaded.file.read_bytes(), loaded.file, "exec", dont_inherit=True)
+    exec(code, names)  # noqa: S102 (the reader's own module, which has run before)
+    sys.modules[loaded.module.__name__] = sys.modules.pop(loaded.module.__name__)  # behind what it has imported

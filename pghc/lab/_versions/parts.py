@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import dis
+import inspect
+import sys
 from collections.abc import Iterator
 from functools import partial
 from types import CodeType, FunctionType, ModuleType
@@ -23,7 +25,7 @@ def parts_of(answer: object) -> list[object]:
     known = {id(answer)}
     for part in parts:  # the list grows
         for used in _used_by(part):
-            if isinstance(used, type | FunctionType | ModuleType) and id(used) not in known:
+            if (callable(used) or isinstance(used, ModuleType | classmethod | property)) and id(used) not in known:
                 known.add(id(used))
                 parts.append(used)
     return parts
@@ -35,16 +37,25 @@ def _used_by(part: object) -> Iterator[object]:
         yield from vars(part).values()
     elif isinstance(part, partial):
         yield part.func
+    elif isinstance(part, property):
+        yield from (part.fget, part.fset)
     elif isinstance(part, FunctionType) and is_readers(part.__code__.co_filename):
-        for name in global_names(part.__code__):
-            yield part.__globals__.get(name)
+        yield from map(part.__globals__.get, global_names(part.__code__))
+        yield from map(sys.modules.get, _operands(part.__code__, ["IMPORT_NAME"]))
+    yield inspect.getattr_static(part, "__wrapped__", None)  # of a decorator, such as `cache`
+    if isinstance(part, staticmethod | classmethod):
+        yield part.__func__
 
 
 def global_names(code: CodeType) -> list[str]:
     """The global names that this code reads, also in its inner functions."""
+    return _operands(code, ["LOAD_GLOBAL", "LOAD_NAME"])
+
+
+def _operands(code: CodeType, operations: list[str]) -> list[str]:
     names: list[str] = []
     codes = [code]
     for each in codes:  # the list grows
-        names += [step.argval for step in dis.get_instructions(each) if step.opname in ("LOAD_GLOBAL", "LOAD_NAME")]
+        names += [step.argval for step in dis.get_instructions(each) if step.opname in operations]
         codes += [constant for constant in each.co_consts if isinstance(constant, CodeType)]
     return names

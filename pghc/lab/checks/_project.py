@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from pghc.errors import BadInput
+from pghc.lab._printing import new_case
 from pghc.lab._raft.invariants import VOTES, Invariants, unchecked
 from pghc.lab._raft.judge import Broken, Rule
 from pghc.lab._raft.layout import Layout, layout_of
@@ -72,6 +73,7 @@ def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None
 def _demand_attributes(layout: Layout, stage: str) -> None:
     for invariant, attribute in unchecked(layout).items():
         if stage != "election" or invariant == VOTES:
+            new_case()
             raise Wrong(f"The invariant “{invariant}” cannot be checked. Give your server {attribute}.")
 
 

@@ -1,5 +1,6 @@
 """``strict=True`` finds a mistake at the call that does the damage, and accepts right servers of any design."""
 
+from random import random
 from types import SimpleNamespace
 
 import pytest
@@ -9,6 +10,7 @@ from pghc.lab._raft.invariants import Invariants
 from pghc.lab._raft.judge import Broken
 from pghc.lab._raft.layout import Layout, layout_of
 from tests.helpers import raft_mistakes as mistakes
+from tests.helpers import raft_project
 from tests.helpers.raft_snapshots import Snapshotting
 
 ALL = mistakes.CLASSIC | mistakes.UNSEEN
@@ -56,7 +58,8 @@ def test_a_green_result_says_what_it_could_not_check():
         (1, 0, lambda term, request: [term, request]),
         (0, -1, lambda term, request: (request, term)),
         (1, 1, lambda term, request: SimpleNamespace(term=term, command=request)),
-        (0, 0, lambda term, request: {"term": term, "request": request, "applied": object()}),
+        (0, 0, lambda term, request: {"term": term, "status": str(random()), "command": {"id": request}}),
+        (0, 0, lambda term, request: (term, "client", request)),
     ],
 )
 def test_a_log_of_another_form_is_read_alike(dummies, no_commit, form):
@@ -68,7 +71,7 @@ def test_a_log_of_another_form_is_read_alike(dummies, no_commit, form):
     invariants.after_restart("A", server("tea", 2))
     invariants.after_restart("B", server("tea", 2))
     invariants.after_restart("C", server("milk", 1))
-    with pytest.raises(Broken, match=r"C takes \[milk \(term 4\)\] for committed at position 2"):
+    with pytest.raises(Broken, match=r"C has \[milk \(term 4\)\] at position 2, and its commit"):
         invariants.after_call("C", server("milk", 2), has_sent=False)
 
 
@@ -87,3 +90,23 @@ def test_a_server_may_forget_only_what_it_has_not_yet_told_another():
     invariants.after_restart("A", SimpleNamespace(term=1))
     with pytest.raises(Broken, match="from term 1 back to 0 in a restart"):
         invariants.after_restart("A", SimpleNamespace(term=0))
+
+
+def test_a_word_for_no_vote_is_no_vote(raft):
+    server = raft("self.voted_for in (None, sender)", "self.voted_for in (None, 'nobody', sender)")["Server"]
+
+    class Polite(server):
+        def wait_for_leader(self):
+            self.voted_for = self.voted_for or "nobody"
+            super().wait_for_leader()
+
+    assert checks.raft_simulation(Polite, strict=True, runs=40)
+
+
+def test_a_server_with_snapshots_that_never_answers_is_red_for_that_reason():
+    class Silent(raft_project.Server):
+        def send(self, receiver, kind, **content):
+            if kind != "number":
+                super().send(receiver, kind, **content)
+
+    assert checks.raft_simulation(Silent, strict=True, runs=5).text.startswith("There is no progress")

@@ -71,12 +71,13 @@ def test_the_state_of_a_server_is_copied_from_slots_and_inner_objects():
         ("always truncates", "Server", "drops .* leader of its current term"),
         ("takes its guesses for copies", "Server", "which only 1 of 3 servers have"),
         ("counts a vote twice", "AnySize", "heard from only 2 of 5 servers"),
-        ("never backs up", "Server", "It fails here"),
+        ("a leader does not step down", "Server", "stays the leader without an election"),
+        ("never backs up", "Server", "notices the failure here"),
     ],
 )
 def test_one_panel_marks_the_damage_and_the_figure_fits_two_screens(raft, mistake, server, damage):
     result = checks.raft_simulation(raft(*ALL[mistake])[server], sizes=[3 if server == "Server" else 5])
-    [marked] = [title for title in titles(result) if "The damage" in title or "It fails here" in title]
+    [marked] = [title for title in titles(result) if "The damage" in title or "notices the failure here" in title]
     assert re.search(damage, marked)
     assert result.picture.get_figheight() <= 16
     assert len(repr(result)) < 40_000
