@@ -88,17 +88,16 @@ def layout_of(server: type) -> Layout:
 
 def _find_log(world: World, first_lengths: dict[str, int]) -> Layout:
     """The list that has the first request on all servers. If `log` lacks that request, a snapshot may have it."""
-    first = world.judge.requests[:1]
+    answered = list(world.judge.numbers)[:1]
     for name, dummies in first_lengths.items():
         logs = [_entries(getattr(each, name, None), dummies) for each in world.servers.values()]
         if None in logs:
             continue
-        holders = [log for log in logs if any(entry.request in first for entry in log or ())]
-        # A server that fails early may have got no further than one copy
-        is_kept = len(holders) == len(logs) if len(world.judge.numbers) == _REQUESTS else bool(holders)
+        is_kept = all(any(entry.request in answered for entry in log or ()) for log in logs)
         if name == "log" or is_kept:
-            keeps_them = is_kept and any(getattr(each, "snapshot_index", 0) for each in world.servers.values())
-            return Layout(name, dummies, compacts=not is_kept, counts_dropped=not keeps_them)
+            has_snapshot = any(getattr(each, "snapshot_index", 0) for each in world.servers.values())
+            compacts = bool(answered) and not is_kept
+            return Layout(name, dummies, compacts=compacts, counts_dropped=not (is_kept and has_snapshot))
     return Layout()
 
 
