@@ -24,7 +24,7 @@ KEPT_PIECES = 2000
 
 
 class Output(io.TextIOBase):
-    """Stands in for standard output and standard error. ``describe`` gets the description of each case."""
+    """Replaces standard output and standard error. ``describe`` gets the description of each case."""
 
     def __init__(self, describe: Callable[[str], None]) -> None:
         self.describe = describe

@@ -2,9 +2,12 @@
 
 import subprocess
 import sys
+from functools import cache, partial
 
 import pytest
 from jupyter_client.manager import start_new_kernel
+
+from pghc.lab._versions.parts import parts_of
 
 RIGHT = "def answer(groups, total):\n    return next((g for g in groups if 2 * len(g) > total), None)\n"
 WRONG = RIGHT.replace("> total", "< total")  # of the same size, so that Python would take its cached bytecode
@@ -85,6 +88,8 @@ def test_a_class_is_old_if_its_base_has_changed_but_not_if_that_cell_only_ran_ag
     notebook.run("class Mine(Base): pass", "mine")
     notebook.run("class Base: x = 1", cell)
     assert "not checked" not in notebook.run(check)
+    notebook.run("class Mine(Mine): pass")
+    assert "not checked" not in notebook.run(check)
     notebook.run("class Base: x = 2", cell)
     assert "still builds on an older `Base`" in notebook.run(check)
 
@@ -105,6 +110,12 @@ def test_a_check_takes_the_newest_version_of_a_file_and_of_its_neighbour(noteboo
     for text, said in [(WRONG, "RED: For groups"), (RIGHT, "GREEN"), ("def", "SyntaxError"), ("", "no longer has")]:
         mine.write_text(text)
         assert said in notebook.run(CHECK)
+    mine.write_text(RIGHT)
+    assert notebook.run(CHECK).startswith("GREEN")
+    mine.write_text("def")
+    assert "SyntaxError" in notebook.run(CHECK)
+    mine.write_text(RIGHT)
+    assert notebook.run(CHECK).startswith("GREEN"), "the module has got its names back"
     mine.write_text(f"from limits import FACTOR\n{RIGHT.replace('2 *', 'FACTOR *')}")
     assert notebook.run(CHECK).startswith("GREEN")
     limits.write_text("FACTOR = 1")
@@ -139,6 +150,13 @@ def test_the_readers_own_reload_works_and_hides_no_change(notebook):
     assert notebook.run("importlib.reload(again).__name__") == "'again'"
     assert notebook.run(CHECK).startswith("GREEN")
     assert "final semicolon" in notebook.run("checks.may_deliver('no lab', SQL)")
+
+
+@pytest.mark.parametrize("wrap", [partial, property, cache, classmethod])
+def test_a_wrapped_function_is_a_part_of_an_answer(wrap):
+    def helper(): ...
+
+    assert helper in parts_of(type("Answer", (), {"member": wrap(helper)}))
 
 
 def test_a_program_gets_the_newest_version_too(tmp_path):

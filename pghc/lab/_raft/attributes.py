@@ -15,7 +15,7 @@ _DEPTH = 6
 
 
 def attributes_of(holder: object) -> dict[str, Any]:
-    """Its own attributes, also those in slots. Functions, the disk and the clock are no state."""
+    """Its own attributes, also those in slots. Functions, the disk and the clock are left out."""
     found = dict(getattr(holder, "__dict__", {}))
     for kind in type(holder).__mro__:
         slots = vars(kind).get("__slots__", ())

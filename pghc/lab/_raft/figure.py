@@ -97,7 +97,7 @@ def _leaders(servers: Sequence[Shown]) -> set[tuple[str, int]]:
 
 
 def _positions(moment: Moment, count: int) -> range:
-    """Those that the panel shows: the last ones, unless a lost entry is further back."""
+    """The positions that the panel shows: the last ones, unless a lost entry is further back."""
     longest = max(len(server.log) for server in moment.servers)
     first = min([max(longest - count + 1, 1), *(position for _, position in moment.lost)])
     return range(first, first + max(count, 1))

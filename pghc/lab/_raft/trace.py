@@ -56,7 +56,7 @@ class Trace:
         return f"<details><summary>{escape(self._heading())}</summary>{body}</details>"
 
     def _heading(self) -> str:
-        return f"The trace: {len(self.calls):,} calls of your servers. The result's attribute `trace` has them all."
+        return f"The trace: {len(self.calls):,} calls of your servers. They are also in result.trace."
 
     def _steps(self) -> list[tuple[str, bool, list[Row | str]]]:
         """Each step's title, whether it has the damage, and its rows. A text among them is a remark."""

@@ -9,7 +9,8 @@ import pytest
 from pghc import checks
 from pghc.errors import BadInput
 from pghc.lab.checks._project import STAGES
-from tests.helpers import ROOT, raft_election
+from tests.helpers import ROOT, raft_election, raft_mistakes
+from tests.helpers.raft_lesson import source
 from tests.helpers.raft_project import Server
 
 PROJECT = ROOT / "scripts/project"
@@ -111,3 +112,18 @@ def test_the_notebook_and_the_teaching_notes_have_the_points_that_nbgrader_gives
     for stage, count in points.items():
         assert re.search(rf"\. {stage} \|.*\| {count} \|", cells[0].source)
         assert f"| {stage} | {count} |" in (ROOT / "docs/teaching.md").read_text()
+
+
+def test_each_stage_is_strict_and_repeats_one_seed(raft):
+    server = raft(*raft_mistakes.UNSEEN["a heartbeat clears the vote"])["Server"]
+    assert checks.raft_project(server, "restarts", seed=0).text.startswith("The invariant")
+    assert "in the run of seed 7 with 5 servers" in checks.raft_project(Server, "five servers", seed=7).text
+    assert "with 4 servers" in checks.raft_project(Server, "five servers", seed=8).text
+
+
+@pytest.mark.parametrize(("name", "other"), [("log", "self.journal"), ("commit", "self.done")])
+def test_only_the_first_stage_needs_no_log_and_no_commit(raft, name, other):
+    code = re.sub(rf"self\.{name}\b", other, source())
+    server = raft(source(), code)["Server"]
+    assert checks.raft_project(server, "election", runs=3)
+    assert f"Give your server `{name}`" in checks.raft_project(server, "replication", runs=3).text

@@ -110,3 +110,21 @@ def test_a_server_with_snapshots_that_never_answers_is_red_for_that_reason():
                 super().send(receiver, kind, **content)
 
     assert checks.raft_simulation(Silent, strict=True, runs=5).text.startswith("There is no progress")
+
+
+@pytest.mark.parametrize(("term", "said"), [(1, "logs match"), (2, "committed entries agree")])
+def test_an_entry_that_replaces_another_is_checked_again(term, said):
+    invariants = Invariants(Layout(is_readable=True))
+    invariants.after_restart("A", SimpleNamespace(term=2, log=[(1, "tea")], commit=1))
+    with pytest.raises(Broken, match=said):
+        invariants.after_call("A", SimpleNamespace(term=2, log=[(term, "milk")], commit=1), has_sent=False)
+
+
+def test_a_commit_that_begins_elsewhere_and_a_snapshot_beside_the_whole_log_are_understood(raft):
+    assert layout_of(raft('self.commit = "follower", 0', 'self.commit = "follower", -1')["Server"]).no_commit == -1
+
+    class Keeping(raft()["Server"]):
+        snapshot_index = property(lambda self: self.commit)
+
+    result = checks.raft_simulation(Keeping, strict=True, runs=10)
+    assert result.text.endswith("logs match, committed entries agree.")

@@ -100,3 +100,13 @@ def test_the_last_row_is_the_call_that_raised_or_never_ended(raft, monkeypatch, 
     server = raft("self.waiting[request] = client", f"print('here')\n            {slip}")["Server"]
     last = checks.raft_simulation(server, runs=20).trace.iloc[-1]
     assert (last.sender, last.printed) == ("client", "here\n")
+
+
+def test_the_trace_names_a_late_save(raft):
+    assert "after its last message" in repr(checks.raft_simulation(raft(*ALL["sends before it saves"])["Server"]))
+
+
+@pytest.mark.exhaustive
+def test_an_alarm_that_is_not_set_again_is_the_damage(raft):
+    server = raft("self.alarm = self.clock.now() + 0.2", "pass")["Server"]
+    assert "is not set to a later time" in repr(checks.raft_simulation(server))
