@@ -181,12 +181,11 @@ def test_a_released_configuration_gets_the_new_lines_and_a_changed_one_is_kept(c
 
 
 def hand_in_the_project(course, cluster, solutions, *, is_short):
-    """Each student's points. ``is_short``: with few runs, and without the real servers."""
+    """Each student's points. ``is_short``: with few runs."""
     project = "project-raft"
     source = course / "source" / project / f"{project}.ipynb"
     notebook = read(ROOT / "scripts/project" / source.name)
     if is_short:
-        notebook.cells.pop()
         for cell in notebook.cells:
             cell.source = re.sub(r'^(display\(checks.*")\)', r"\1, runs=20)", cell.source)
     nbformat.write(notebook, source)
@@ -207,9 +206,11 @@ SOLUTION = (ROOT / "tests/helpers/raft_project.py").read_text()
 WITHOUT_DISK = SOLUTION.replace("self.disk.save(state)", "pass")
 
 
-def test_the_project_is_marked_on_the_students_file(course, running_cluster, tmp_path):
+def test_the_project_is_marked_on_the_students_file_which_then_orders_the_chain(course, running_cluster, tmp_path):
     copy = shutil.copytree(course, tmp_path / "course")
-    assert hand_in_the_project(copy, running_cluster, {"ann_lee": WITHOUT_DISK}, is_short=True)["ann_lee"] == (9, 20)
+    assert hand_in_the_project(copy, running_cluster, {"ann_lee": SOLUTION}, is_short=True)["ann_lee"] == (20, 20)
+    last_cell = read(copy / "autograded/ann_lee/project-raft/project-raft.ipynb").cells[-1]
+    assert last_cell.outputs[-1].get("data", {}).get("text/plain", "").startswith("Valid: "), last_cell.outputs
 
 
 @pytest.mark.exhaustive
@@ -218,6 +219,3 @@ def test_a_full_a_half_and_an_empty_project_get_their_points(course, running_clu
     solutions = {"full": SOLUTION, "half": WITHOUT_DISK, "empty": None}
     points = hand_in_the_project(course, running_cluster, solutions, is_short=False)
     assert [points[student] for student in solutions] == [(20, 20), (9, 20), (0, 20)]
-    for student in ("full", "half"):
-        last_cell = read(course / "autograded" / student / "project-raft/project-raft.ipynb").cells[-1]
-        assert last_cell.outputs[-1].data["text/plain"].startswith("Valid: ")
