@@ -10,6 +10,12 @@ from typing import Any
 
 #: Like `json.dumps`, on which a simulation spends a quarter of its time. A cycle raises RecursionError.
 to_json = json.JSONEncoder(check_circular=False, separators=(",", ":")).encode
+_DECODER = json.JSONDecoder()
+
+
+def from_json(text: str) -> Any:
+    """Quicker than `json.loads`, for a text of `to_json`, which has no spaces around it."""
+    return _DECODER.raw_decode(text)[0]
 
 
 class Clock:
@@ -44,9 +50,15 @@ class MemoryDisk:
 
     def __init__(self) -> None:
         self.text = "null"
+        self._last: tuple[object, str] = (None, self.text)  # a copy of the value that was saved last, and its text
 
     def load(self) -> Any:
-        return json.loads(self.text)
+        return from_json(self.text)
 
     def save(self, value: object) -> None:
-        self.text = to_json(value)
+        """A server may save the same value before each message. Comparing it is quicker than making JSON again."""
+        copy, text = self._last
+        if value != copy:
+            text = to_json(value)
+            self._last = (from_json(text), text)
+        self.text = text

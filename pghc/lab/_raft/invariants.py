@@ -26,7 +26,7 @@ class Ballot(NamedTuple):
 class Seen(NamedTuple):
     """A server's `log` and `commit` as it has them, and as its layout reads them."""
 
-    items: object = None
+    items: Any = None
     commit: object = None
     log: Log = ()
     committed: int = 0
@@ -73,7 +73,11 @@ class Invariants(Rule):
         """Only the entries that are new, or newly committed."""
         old = self._seen.get(name, Seen())
         items = copy(getattr(server, "log", None))
-        log = old.log if items == old.items and not self._layout.compacts else self._layout.log(server) or ()
+        has_only_grown = old.log and isinstance(items, list) and items[: len(old.items)] == old.items
+        if has_only_grown and not self._layout.compacts and not hasattr(server, "snapshot_index"):
+            log = old.log + self._layout.appended(server, len(old.items))
+        else:
+            log = self._layout.log(server) or ()
         commit = max(self._layout.commit(server) or 0, 0)
         self._seen[name] = Seen(items, getattr(server, "commit", None), log, commit)
         known = len(old.log) if log[: len(old.log)] == old.log else 0

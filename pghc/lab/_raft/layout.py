@@ -44,6 +44,10 @@ class Layout:
             return None
         return (IN_SNAPSHOT,) * dropped + entries
 
+    def appended(self, server: Any, known: int) -> Log:
+        """The entries behind the first ``known`` items of the log."""
+        return _entries(getattr(server, self.attribute), known) or ()
+
     def commit(self, server: Any) -> int | None:
         """How many entries the server takes for committed, or None if it does not say."""
         commit = getattr(server, "commit", None)

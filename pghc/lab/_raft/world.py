@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from functools import cache, partial
 from itertools import permutations
 from typing import Any
 
-from pghc.lab._raft.devices import Clock, MemoryDisk, to_json
+from pghc.lab._raft.devices import Clock, MemoryDisk, from_json, to_json
 from pghc.lab._raft.judge import Broken, Judge
 
 NAMES = "ABCDEFG"
@@ -86,7 +85,7 @@ class World:
 
     def repeat(self, link: str, pick: int) -> None:
         if old := self._delivered[link]:
-            self._arrive(link[0], link[1], json.loads(old[pick % len(old)]))
+            self._arrive(link[0], link[1], from_json(old[pick % len(old)]))
 
     def lose(self, link: str) -> None:
         self._in_flight[link].clear()
@@ -199,7 +198,7 @@ class World:
         self._saved_before_sending[sender] = self._disks[sender].text
         text = to_json({**message})
         if receiver == CLIENT:
-            self._answers.append(json.loads(text))
+            self._answers.append(from_json(text))
             self.events.append((sender, CLIENT, self._answers[-1]))
         elif (link := f"{sender}{receiver}") in self._in_flight:
             self._in_flight[link].append(text)
@@ -222,7 +221,8 @@ class World:
 
 def is_request(text: str) -> bool:
     """Whether a client of the simulation may use this id."""
-    return text.rstrip("0123456789") in (*_DRINKS, "read ")
+    stem = text.rstrip("0123456789")
+    return stem in _DRINKS or stem == "read "
 
 
 def _no_progress(task: str) -> Broken:
