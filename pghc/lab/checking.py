@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import wraps
 from textwrap import dedent
 from types import FunctionType
-from typing import TYPE_CHECKING, ParamSpec
+from typing import TYPE_CHECKING, ParamSpec, Protocol
 
 from pghc.errors import BadInput, PghcError, raised
 from pghc.lab import _progress
@@ -24,7 +24,6 @@ from pghc.lab.threads import Stuck
 if TYPE_CHECKING:  # most checks draw nothing, and matplotlib takes a second to import
     import pandas as pd
 
-    from pghc.lab._raft.trace import Trace
     from pghc.lab.plots import Plot
 
 P = ParamSpec("P")
@@ -39,10 +38,20 @@ _stand_ins: list[object] = []
 _red: dict[int, object] = {}
 
 
+class _Trace(Protocol):
+    """The calls of an answer in a run that failed."""
+
+    def frame(self) -> pd.DataFrame: ...
+
+    def text(self) -> str: ...
+
+    def html(self) -> str: ...
+
+
 class Wrong(Exception):
     """An answer to an exercise is wrong. The text says why, and ``picture`` shows the run of the answer."""
 
-    def __init__(self, text: str = "", picture: Plot | None = None, *, trace: Trace | None = None) -> None:
+    def __init__(self, text: str = "", picture: Plot | None = None, *, trace: _Trace | None = None) -> None:
         super().__init__(text)
         self.picture = picture
         self.trace = trace
@@ -59,7 +68,7 @@ class Result:
     text: str
     picture: Plot | None = None
     printed: str = field(default="", kw_only=True)
-    _trace: Trace | None = field(default=None, kw_only=True)
+    _trace: _Trace | None = field(default=None, kw_only=True)
 
     @property
     def trace(self) -> pd.DataFrame | None:
