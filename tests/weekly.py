@@ -22,6 +22,7 @@ REPETITIONS = {
         "integration/explore/checker/test_findings.py::test_triples_find_what_pairs_do_not",
         "integration/explore/replication/test_last_writer_wins.py::test_real_pglogical_*",
         "integration/explore/replication/test_last_writer_wins.py::test_the_comparison_fails_*",
+        "unit/verify/test_porcupine.py::*",
         "integration/explore/executors/test_application.py::test_the_workbench_judges_*",
         "integration/explore/executors/test_application.py::test_the_habits_of_a_server_*",
         "integration/explore/executors/test_application.py::test_a_timer_is_named*",

@@ -188,6 +188,9 @@ def test_an_append_without_its_primary_says_whether_it_may_have_happened(
 
 
 def test_the_time_out_of_an_append_covers_the_whole_command(pghc: Pghc, cluster: Embedded) -> None:
+    began = time.monotonic()
+    pghc("append")
+    usual = time.monotonic() - began  # mostly the start of Python, which a busy machine slows
     with Faults(cluster).pause("us-east-zookeeper"), Faults(cluster).pause("eu-west-zookeeper"):
         began = time.monotonic()
         with pghc.start("append", "--timeout", "1") as append:
@@ -195,7 +198,7 @@ def test_the_time_out_of_an_append_covers_the_whole_command(pghc: Pghc, cluster:
         took = time.monotonic() - began
     assert append.returncode == UNKNOWN
     assert "this write did not happen" in said or "Nothing was written" in said
-    assert took < 8, "it waited for a server's answer; the interpreter alone needs less"
+    assert took < usual + 7, "it waited for a server's answer"
 
 
 def test_tail_follows_what_arrives_until_it_is_interrupted(pghc: Pghc) -> None:
