@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import copy_context
+from functools import partial
 from uuid import uuid4
 
 from pghc.cluster import Progress
@@ -58,13 +59,8 @@ def with_clock(tell: Progress, work: str) -> Iterator[Progress]:
         while not has_ended.wait(TICK_SECONDS):
             show()
 
-    clock = threading.Thread(target=tick, name="progress clock", daemon=True)
-    clock.start()
-    try:
+    with _ticking(tick, has_ended):
         yield next_step
-    finally:
-        has_ended.set()
-        clock.join(10 * TICK_SECONDS)
 
 
 @contextmanager
@@ -93,10 +89,17 @@ def if_long(work: str) -> Iterator[Progress]:
             shell.display_pub.publish({}, transient=place, update=True)
 
     # The context tells the kernel to which cell the line belongs
-    clock = threading.Thread(target=copy_context().run, args=[tick], name="progress clock", daemon=True)
+    with _ticking(partial(copy_context().run, tick), has_ended):
+        yield next_step
+
+
+@contextmanager
+def _ticking(tick: Callable[[], None], has_ended: threading.Event) -> Iterator[None]:
+    """Run ``tick`` in a thread during the block. It must return once ``has_ended`` is set."""
+    clock = threading.Thread(target=tick, name="progress clock", daemon=True)
     clock.start()
     try:
-        yield next_step
+        yield
     finally:
         has_ended.set()
         clock.join(10 * TICK_SECONDS)

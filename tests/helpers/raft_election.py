@@ -18,7 +18,7 @@ class Server:
         self.voted_for = None
 
         self.role = "follower"
-        self.votes = set()  # as a candidate: who has voted for us in this term
+        self.votes = set()  # as a candidate: the servers that have voted for us in this term
         self.reset_election_timeout()
 
     def on_alarm(self):

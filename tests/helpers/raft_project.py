@@ -27,7 +27,7 @@ class Server:
         self.load()
 
         self.role = "follower"
-        self.votes = set()  # as a candidate: who has voted for us in this term
+        self.votes = set()  # as a candidate: the servers that have voted for us in this term
         self.next_index = {}  # as a leader: the next entry to send to each follower
         self.match_index = {}  # as a leader: the last entry that each follower is known to have
         self.waiting = {}  # as a leader: the client that waits for each uncommitted request

@@ -31,7 +31,7 @@ class Examiner:
         self._sent_with: dict[str, Log] = dict.fromkeys(names, ())  # its log when it last sent to another server
 
     def damage_of(self, call: Call, server: Any) -> str:
-        """What this call does wrong, or nothing."""
+        """A sentence about the forbidden action of this call, or an empty text."""
         old = self.servers[call.server]
         new = self.servers[call.server] = self._layout.shown(call.server, server)
         has_sent = any(receiver != CLIENT for receiver, _ in call.sent)

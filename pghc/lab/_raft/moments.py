@@ -24,8 +24,8 @@ class Moment(NamedTuple):
     """Servers are given by their index, and positions count from 1.
 
     ``committed``: positions with their entries. ``message``: from which server to which. ``lost``: each server and
-    position where a committed entry is missing. ``label``: in place of the moment's number. ``damage``: what goes
-    wrong in it.
+    position where a committed entry is missing. ``label``: in place of the moment's number. ``damage``: a sentence
+    about the mistake in this moment.
     """
 
     text: str

@@ -35,7 +35,7 @@ Servers = tuple[Server, ...]
 
 
 class Step(NamedTuple):
-    """What happened, the servers afterwards, and from which server to which a message went.
+    """A sentence about the step, the servers afterwards, and the sender and receiver of its message.
 
     ``part``: the ``before``, ``term_before`` and ``entries`` of a leader's message.
     """

@@ -113,7 +113,7 @@ def _beside(answer: object) -> list[Loaded]:
 
 
 def _in_folders(folders: set[Path]) -> list[Loaded]:
-    """In the order of ``sys.modules``, where a module comes after those that it imports."""
+    """The reader's modules in the order of ``sys.modules``, which lists each module after its imports."""
     if not folders:
         return []
     readers = filter(None, map(_look_up, list(sys.modules)))
