@@ -10,14 +10,17 @@ from pghc.explore._analysis.conflicts import Conflict
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._checker.survey import Survey
 from pghc.explore._checker.warnings.behaviour import Behaviour
+from pghc.explore._input.accept import Entry, name_for_operation
 from pghc.explore._model import sql_text
 from pghc.explore._model.anomaly import Kind
 from pghc.explore._model.rows import tables_in
 from pghc.explore._model.schema import Schema
 from pghc.explore._model.values import Column
-from pghc.explore._model.warning import Sign, WarningKind
+from pghc.explore._model.warning import Sign, UnrunWrite, WarningKind
 
 _UNRUN = {"inserts into": Assumed.NO_INSERT, "updates": Assumed.NO_UPDATE, "deletes from": Assumed.NO_DELETE}
+#: The doubts that a user may accept. No seed settles a write that looks for the transaction's own new id.
+ACCEPTABLE = {Assumed(kind.label): kind for kind in UnrunWrite}
 
 
 def doubts_of(surveys: Sequence[Survey], accepted: Sequence[Conflict], readers: Collection[str]) -> Iterator[Premise]:
@@ -37,6 +40,21 @@ def doubts_of(surveys: Sequence[Survey], accepted: Sequence[Conflict], readers: 
     for each in surveys:
         yield from (Premise(Assumed.IDLE, pairs=(result.trial.names,)) for result in each.results if result.is_unproven)
     yield from (Premise(Assumed.UNTRIED, pairs=(pair,)) for pair in survey.evidence.reach.untried)
+
+
+def name_of(doubt: Premise) -> str:
+    """The name that accepts this `ACCEPTABLE` doubt, and no other."""
+    return name_for_operation(ACCEPTABLE[doubt.kind], doubt.subjects, doubt.operations[0])
+
+
+def accepting(doubt: Premise, entries: Iterable[Entry]) -> Entry | None:
+    """The first entry that has the doubt's kind of write, its operation, and each of its tables."""
+    if doubt.kind not in ACCEPTABLE:
+        return None
+    for entry in entries:
+        if all(entry.covers(ACCEPTABLE[doubt.kind], table, doubt.operations[:1]) for table in doubt.subjects):
+            return entry
+    return None
 
 
 def _doubt(kind: Assumed, name: str, tables: Iterable[str], others: Iterable[str]) -> Premise:

@@ -9,7 +9,7 @@ from itertools import chain
 from pghc.explore._analysis.assumptions import Premise, premises_of
 from pghc.explore._analysis.causes import RootCause, causes_of
 from pghc.explore._analysis.conflicts import conflicts_of, is_within
-from pghc.explore._analysis.doubts import doubts_of, plain_readers
+from pghc.explore._analysis.doubts import ACCEPTABLE, accepting, doubts_of, plain_readers
 from pghc.explore._analysis.plan import Routing, groups_for, held_back
 from pghc.explore._checker.group_result import GroupResult
 from pghc.explore._checker.survey import Survey
@@ -35,6 +35,7 @@ class Summary:
         self.orders = sum(survey.evidence.orders for survey in surveys)
         self.entries = [entry_of(name, reason, [*self.operations, *self.left_out]) for name, reason in accepted.items()]
         self.conflicts = conflicts_of(self.outcomes, self.entries)
+        self._accepted_conflicts = [conflict for conflict in self.conflicts if conflict.entry]
         self.notes = list(dict.fromkeys(chain.from_iterable(survey.notes for survey in surveys)))
         by_name: dict[str, Caveat] = {}  # every replication repeats them
         for warning in chain.from_iterable(survey.warnings for survey in surveys):
@@ -88,17 +89,37 @@ class Summary:
         if self.why_incomplete:
             tested = set(self.operations) - self._untested
             return [tested] if tested else [], []
-        accepted = [conflict for conflict in self.conflicts if conflict.entry]
-        groups, reasons = groups_for(self.outcomes, accepted), []
-        doubted = [warning.subject for warning in self.open_warnings if warning.kind is WarningKind.UNTESTED]
-        for doubt in doubts_of(self.surveys, accepted, self._readers.intersection(doubted)):
+        by_findings = groups_for(self.outcomes, self._accepted_conflicts)
+        groups, reasons = by_findings, []
+        for doubt in self._doubts:
+            if doubt in self.accepted_doubts:
+                continue
             reason = doubt._replace(pairs=tuple(filter(self._untested.isdisjoint, doubt.pairs)))
-            if reason.pairs and not share_a_group(groups, reason.operations):
+            # One run shall show all that there is to accept, so another doubt hides none of those
+            so_far = by_findings if doubt.kind in ACCEPTABLE else groups
+            if reason.pairs and not share_a_group(so_far, reason.operations):
                 groups = joined(groups, reason.operations)
                 reasons.append(reason)
         if reasons:  # more order can turn a wait into a stop
-            groups = groups_for(self.outcomes, accepted, groups)
+            groups = groups_for(self.outcomes, self._accepted_conflicts, groups)
         return groups, reasons
+
+    @cached_property
+    def accepted_doubts(self) -> dict[Premise, Entry]:
+        """The writes that never ran, and that make no group because the user has accepted them."""
+        accepted = {}
+        for doubt in self._doubts:
+            if entry := accepting(doubt, self.entries):
+                accepted[doubt] = entry
+        return accepted
+
+    @cached_property
+    def _doubts(self) -> list[Premise]:
+        if self.why_incomplete:
+            return []
+        doubted = [warning.subject for warning in self.open_warnings if warning.kind is WarningKind.UNTESTED]
+        doubts = doubts_of(self.surveys, self._accepted_conflicts, self._readers.intersection(doubted))
+        return list(dict.fromkeys(doubts))
 
     @cached_property
     def _readers(self) -> set[str]:
@@ -133,9 +154,10 @@ class Summary:
 
     @property
     def unused_entries(self) -> list[Entry]:
-        """The entries of ``[accept]`` whose cause or warning no longer occurs."""
+        """The entries of ``[accept]`` whose cause, warning or doubt no longer occurs."""
         used = {conflict.entry for conflict in self.conflicts if conflict.remains}
         used |= set(map(self.entry_for, self.warnings))
+        used |= set(self.accepted_doubts.values())
         return [entry for entry in self.entries if entry not in used and not (self.left_out or self.why_incomplete)]
 
     def entry_for(self, warning: Caveat) -> Entry | None:

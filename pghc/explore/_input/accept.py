@@ -1,4 +1,4 @@
-"""The entries of ``[accept]``, which refer to causes and warnings by their names.
+"""The entries of ``[accept]``, which refer to causes, warnings and writes that never ran by their names.
 
 A name is a kind and its subjects, as in ``undone: item.price, item.stock``. An entry is a name, which may end with the
 operations for which it holds: ``column: item.stock for buy, refund``.
@@ -14,7 +14,7 @@ from pghc.errors import BadInput
 from pghc.explore._model.anomaly import Kind, NameKind
 from pghc.explore._model.schema import Table
 from pghc.explore._model.values import Column
-from pghc.explore._model.warning import WarningKind
+from pghc.explore._model.warning import UnrunWrite, WarningKind
 from pghc.explore._wording import printable
 
 _FOR = " for "
@@ -48,9 +48,14 @@ def entry_of(name: str, reason: str, operations: Collection[str]) -> Entry:
     return Entry(name, reason, kind, rest, "")
 
 
+def name_for_operation(kind: NameKind, subjects: Iterable[str], operation: str) -> str:
+    """The name of an entry that holds for this operation only."""
+    return f"{kind.name_for(*subjects)}{_FOR}{operation}"
+
+
 def check_names(accepted: Iterable[str], operations: Collection[str], tables: Iterable[Table] | None = None) -> None:
     """Raises `BadInput` for a name that no report on this input can have. ``tables``: the schema's, once known."""
-    kinds = {kind.label: kind.subject for kind in (*WarningKind, *Kind)}
+    kinds = {kind.label: kind.subject for kind in (*WarningKind, *Kind, *UnrunWrite)}
     known: dict[str, Collection[str]] = {"operation": operations}
     if tables is not None:
         table_names, column_names = [], []

@@ -36,6 +36,14 @@ class WarningKind(NameKind):
         return self in (WarningKind.SORTS, WarningKind.ADVISORY_LOCK, WarningKind.COUNTER)
 
 
+class UnrunWrite(NameKind):
+    """A write in an operation's SQL that no run has made. It fails no run, but makes a group until it is accepted."""
+
+    INSERT = "no insert", "table"
+    UPDATE = "no update", "table"
+    DELETE = "no delete", "table"
+
+
 class Sign(Enum):
     """The reason for a warning, for the kinds that have several signs."""
 

@@ -5,17 +5,16 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 
 from pghc.explore._analysis.assumptions import Assumed, Premise
+from pghc.explore._analysis.doubts import ACCEPTABLE, name_of
 from pghc.explore._analysis.plan import Routing
 from pghc.explore._analysis.summary import Summary
 from pghc.explore._model.groups import share_a_group
+from pghc.explore._report.layout import tag
 from pghc.explore._wording import printable, quoted, some, title
 
 #: A short report names so many tables, keys or pairs in one line.
 MOST_NAMED = 5
 FOR_EVERY_PLAN = "Every plan has further limits, which docs/explore/limits.md lists."
-
-#: These doubts are about one operation, but also place the writers that use its tables.
-_OF_A_WRITE = (Assumed.NO_INSERT, Assumed.NO_UPDATE, Assumed.NO_DELETE)
 
 #: ``name`` is the first operation of the pairs, and ``others`` are the second ones.
 _TEXTS = {
@@ -99,7 +98,8 @@ def text_of(premise: Premise, most: int | None = MOST_NAMED) -> str:
         "others": quoted(pair[-1] for pair in premise.pairs),
     }
     text = _TEXTS[premise.kind].format(**facts)
-    if premise.kind in _OF_A_WRITE and premise.operations[1:]:
-        users = some(premise.operations[1:], most)
-        text += f" This puts it in one group with the writers that use {facts['subjects']}: {users}."
+    if premise.kind in ACCEPTABLE:
+        if users := some(premise.operations[1:], most):
+            text += f" This puts it in one group with the writers that use {facts['subjects']}: {users}."
+        text += f" If no such write of this operation can ever change a row, accept {tag(name_of(premise))}."
     return printable(text)

@@ -11,6 +11,7 @@ from pghc.errors import BadInput
 from pghc.explore._analysis import counterexample
 from pghc.explore._analysis.causes import RootCause
 from pghc.explore._analysis.counterexample import Counterexample
+from pghc.explore._analysis.doubts import name_of
 from pghc.explore._analysis.summary import Summary
 from pghc.explore._model.products import POSTGRES, PRODUCTS, title_of
 from pghc.explore._model.transaction import Transaction
@@ -184,6 +185,8 @@ class Page:
         for warning in summary.warnings:
             if entry := summary.entry_for(warning):
                 texts.append(f"  {tag(warning.name)} Reason: {_one_line(entry.reason)}")
+        for doubt, entry in summary.accepted_doubts.items():
+            texts.append(f"  {tag(name_of(doubt))} Reason: {_one_line(entry.reason)}")
         if texts:
             yield Paragraph([line(heading="Accepted"), *map(line, dict.fromkeys(texts))])
         if names := [line(f"  {tag(entry.name)}") for entry in summary.unused_entries]:

@@ -141,15 +141,32 @@ def test_a_write_that_never_ran_makes_a_group(explored, body, kind):
     assert (result.plan.groups, reasons(result)) == ((("save",),), [(kind, "setting")])
 
 
-def test_a_delete_that_never_ran_names_the_operations_that_it_places_and_no_accepted_warning_settles_it(explored):
-    work = {
-        "sign up": "delete from setting where who = 'bob'; insert into setting values (gen_random_uuid())",
-        "win": "insert into prize select gen_random_uuid() from setting where who = 'ann'",
-    }
+SIGN_UP = "delete from setting where who = 'bob'; insert into setting values (gen_random_uuid())"
+WIN = "insert into prize select gen_random_uuid() from setting where who = 'ann'"
+NO_DELETE = "no delete: setting for sign up"
+
+
+def test_a_delete_that_never_ran_names_the_operations_that_it_places_until_the_user_accepts_it(explored):
+    work = {"sign up": SIGN_UP, "win": WIN}
     [reason] = explored(work, repeats=0).plan.reasons
-    assert reason.text.endswith("This puts it in one group with the writers that use setting: win.")
-    accepted = explored(work, accept={"no row: sign up": "A new user has no settings."}, repeats=0)
-    assert (accepted.plan.anywhere, accepted.unused) == ((), ["no row: sign up"])
+    assert "This puts it in one group with the writers that use setting: win." in reason.text
+    assert reason.text.endswith(f"accept [{NO_DELETE}].")
+    accepted = explored(work, accept={NO_DELETE: "A new user has no settings."}, repeats=0)
+    assert (accepted.plan.anywhere, accepted.plan.reasons, accepted.unused) == (("sign up", "win"), (), [])
+    assert f"Accepted\n  [{NO_DELETE}] Reason: A new user has no settings." in str(accepted)
+
+
+def test_no_entry_for_another_write_table_or_operation_settles_a_delete_that_never_ran(explored):
+    names = ["no row: sign up", "no update: setting", "no delete: prize for sign up", "no delete: setting for win"]
+    result = explored({"sign up": SIGN_UP, "win": WIN}, accept=dict.fromkeys(names, "Known."), repeats=0)
+    assert (result.plan.anywhere, result.unused) == ((), names)
+
+
+def test_each_write_that_never_ran_is_told_and_accepted_by_itself(explored):
+    work = {"sign up": f"{SIGN_UP}; insert into prize default values; update prize set id = id where false"}
+    assert sorted(reasons(explored(work, repeats=0))) == [("no delete", "setting"), ("no update", "prize")]
+    result = explored(work, accept={NO_DELETE: "Known."}, repeats=0)
+    assert (result.plan.anywhere, reasons(result)) == ((), [("no update", "prize")])
 
 
 def test_an_accepted_write_without_a_row_does_not_settle_an_insert_that_never_ran(explored):

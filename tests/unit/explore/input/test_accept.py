@@ -30,6 +30,7 @@ TABLES = [Table("item", ("id", "stock", "price"))]
         "pair: buy + buy",
         "untested: pay, then ship",
         "sequence: item_id_seq",
+        "no delete: item for search for items",
     ],
 )
 def test_a_name_that_could_occur_is_taken(name):
@@ -44,6 +45,7 @@ def test_a_name_that_could_occur_is_taken(name):
         ("column: item.stok", "no column 'item.stok'.*Did you mean 'item.stock'"),
         ("key: items", "no table 'items'"),
         ("column: item.stock for by", "no operation 'by'"),
+        ("no update: items for buy", "no table 'items'"),
         ("untested: sell", "no operation 'sell'"),
         ("pair: buy + sell", "no operation 'sell'"),
     ],
