@@ -43,6 +43,8 @@ class Premise(NamedTuple):
     kind: Assumed
     subjects: tuple[str, ...] = ()
     pairs: tuple[tuple[str, ...], ...] = ()
+    #: Of a write that never ran: the name in its statement. ``subjects`` has all tables that may be behind that name.
+    target: str = ""
 
     @property
     def operations(self) -> list[str]:

@@ -44,15 +44,15 @@ def doubts_of(surveys: Sequence[Survey], accepted: Sequence[Conflict], readers: 
 
 def name_of(doubt: Premise) -> str:
     """The name that accepts this `ACCEPTABLE` doubt, and no other."""
-    return name_for_operation(ACCEPTABLE[doubt.kind], doubt.subjects, doubt.operations[0])
+    return name_for_operation(ACCEPTABLE[doubt.kind], doubt.target, doubt.operations[0])
 
 
 def accepting(doubt: Premise, entries: Iterable[Entry]) -> Entry | None:
-    """The first entry that has the doubt's kind of write, its operation, and each of its tables."""
+    """The first entry that has the doubt's kind of write, its target and its operation."""
     if doubt.kind not in ACCEPTABLE:
         return None
     for entry in entries:
-        if all(entry.covers(ACCEPTABLE[doubt.kind], table, doubt.operations[:1]) for table in doubt.subjects):
+        if entry.covers(ACCEPTABLE[doubt.kind], doubt.target, doubt.operations[:1]):
             return entry
     return None
 
@@ -80,10 +80,11 @@ def _writes_that_never_ran(survey: Survey, behaviour: Behaviour, writers: Collec
     for warning in survey.warnings:
         if warning.kind is WarningKind.NO_ROW and warning.subject == behaviour.name:
             warned |= warning.tables
-    for verb, tables in _unrun_writes(behaviour, survey.evidence.schema):
+    for write, tables in _unrun_writes(behaviour, survey.evidence.schema):
         if tables.isdisjoint(warned):
             users = [other for other in writers if survey.usage[other].tables & tables]
-            yield _doubt(_UNRUN[verb], behaviour.name, tables, dict.fromkeys([behaviour.name, *users]))
+            doubt = _doubt(_UNRUN[write.verb], behaviour.name, tables, dict.fromkeys([behaviour.name, *users]))
+            yield doubt._replace(target=write.table)
 
 
 def plain_readers(survey: Survey) -> set[str]:
@@ -105,7 +106,7 @@ def _altered(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]
     return set[str]().union(*(tables_in(without(ignored, effect.changes)) for effect in behaviour.effects))
 
 
-def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[str, set[str]]]:
+def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[sql_text.WrittenTable, set[str]]]:
     """Each write in its SQL of a kind that no run has made in these tables."""
     targets = set(map(sql_text.bare, behaviour.targets))
     on_writes = [schema.definitions.get(sql_text.on_write(table), "") for table in behaviour.targets]
@@ -119,7 +120,7 @@ def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[str, s
     for write, tables in written.items():
         is_updated = write._replace(verb="updates") in written
         if tables and write.verb not in _verbs_seen(behaviour, tables, is_updated=is_updated):
-            yield write.verb, tables
+            yield write, tables
 
 
 def _triggered(behaviour: Behaviour, schema: Schema) -> set[str]:

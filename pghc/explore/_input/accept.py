@@ -21,36 +21,48 @@ _FOR = " for "
 
 
 class Entry(NamedTuple):
-    """One line of ``[accept]``. ``operations``: the text after "for". If it is empty, all operations are covered."""
+    """One line of ``[accept]``. ``operations``: the text after "for". If it is empty, all operations are covered.
+
+    ``with_commas``: the names of operations that look like a list, such as "pay, then ship".
+    """
 
     name: str
     reason: str
     kind: str
     subjects: str
     operations: str
+    with_commas: tuple[str, ...]
 
     def covers(self, kind: NameKind, subject: str | Column, operations: Iterable[str]) -> bool:
-        if kind.label != self.kind or not _lists(self.subjects, str(subject)):
+        if kind.label != self.kind or not self._lists(self.subjects, str(subject)):
             return False
-        return not self.operations or all(_lists(self.operations, operation) for operation in operations)
+        return not self.operations or all(self._lists(self.operations, operation) for operation in operations)
+
+    def _lists(self, text: str, item: str) -> bool:
+        """Whether the item is in this list with commas. It may have commas, but not be a part of a longer name."""
+        for name in self.with_commas:
+            if name not in item:
+                text = text.replace(name, "(another name)")
+        return f", {item}, " in f", {text}, " or f", {printable(item)}, " in f", {text}, "
 
 
 def entry_of(name: str, reason: str, operations: Collection[str]) -> Entry:
     """``operations``: all names of operations. They tell the "for" of an entry from that of "search for items"."""
     kind, _, rest = name.partition(":")
     kind, rest = kind.strip(), rest.strip()
+    with_commas = tuple(sorted((operation for operation in operations if ", " in operation), key=len, reverse=True))
     position = rest.find(_FOR)
     while position >= 0 and _unknown(rest, operations):
         narrowing = rest[position + len(_FOR) :]
         if not _unknown(narrowing, operations):
-            return Entry(name, reason, kind, rest[:position], narrowing)
+            return Entry(name, reason, kind, rest[:position], narrowing, with_commas)
         position = rest.find(_FOR, position + 1)
-    return Entry(name, reason, kind, rest, "")
+    return Entry(name, reason, kind, rest, "", with_commas)
 
 
-def name_for_operation(kind: NameKind, subjects: Iterable[str], operation: str) -> str:
+def name_for_operation(kind: NameKind, subject: str, operation: str) -> str:
     """The name of an entry that holds for this operation only."""
-    return f"{kind.name_for(*subjects)}{_FOR}{operation}"
+    return f"{kind.name_for(subject)}{_FOR}{operation}"
 
 
 def check_names(accepted: Iterable[str], operations: Collection[str], tables: Iterable[Table] | None = None) -> None:
@@ -68,7 +80,7 @@ def check_names(accepted: Iterable[str], operations: Collection[str], tables: It
         if entry.kind not in kinds or not entry.subjects:
             raise _refusal(name, "it does not begin with a kind of cause or warning and a colon", entry.kind, kinds)
         noun = kinds[entry.kind]
-        if noun in ("table", "column", "sequence") and _FOR in entry.subjects and '"' not in entry.subjects:
+        if noun in ("table", "target", "column", "sequence") and _FOR in entry.subjects and '"' not in entry.subjects:
             operation = _unknown(entry.subjects.partition(_FOR)[2], operations)
             raise _refusal(name, f"there is no operation {operation!r}", operation, operations)
         if noun == "operations":
@@ -77,11 +89,6 @@ def check_names(accepted: Iterable[str], operations: Collection[str], tables: It
                     raise _refusal(name, f"there is no operation {operation!r}", operation, operations)
         if noun in known and (subject := _unknown(entry.subjects, known[noun])):
             raise _refusal(name, f"there is no {noun} {subject!r}", subject, known[noun])
-
-
-def _lists(text: str, item: str) -> bool:
-    """Whether the item is in this list with commas. The item may have commas of its own."""
-    return f", {item}, " in f", {text}, " or f", {printable(item)}, " in f", {text}, "
 
 
 def _unknown(text: str, known: Collection[str]) -> str:

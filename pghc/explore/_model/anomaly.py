@@ -10,8 +10,8 @@ from pghc.explore._model.values import Column, Field
 
 #: Worst first.
 Finding = Literal["stops", "differ", "unserial", "reader", "unknown", "safe"]
-#: The part after the colon in the name of a cause or a warning.
-Subject = Literal["operation", "operations", "table", "column", "sequence", "other"]
+#: The part after the colon in the name of a cause or a warning. ``target``: the table or view that a statement writes.
+Subject = Literal["operation", "operations", "table", "target", "column", "sequence", "other"]
 
 
 def rank(finding: Finding) -> int:

@@ -39,9 +39,9 @@ class WarningKind(NameKind):
 class UnrunWrite(NameKind):
     """A write in an operation's SQL that no run has made. It fails no run, but makes a group until it is accepted."""
 
-    INSERT = "no insert", "table"
-    UPDATE = "no update", "table"
-    DELETE = "no delete", "table"
+    INSERT = "no insert", "target"
+    UPDATE = "no update", "target"
+    DELETE = "no delete", "target"
 
 
 class Sign(Enum):

@@ -81,7 +81,7 @@ def sentences(summary: Summary, *, everything: bool) -> list[str]:
     groups = summary.with_ignore.plan.groups
     told = tuple(tuple(reason.operations) for reason in summary.reasons)
     short: dict[Assumed, Premise] = {}
-    for kind, subjects, pairs in premises:
+    for kind, subjects, pairs, _ in premises:
         settled = told if kind is Assumed.IDLE else groups  # the table calls an idle pair unknown, so say why
         apart = tuple(pair for pair in pairs if not share_a_group(settled, pair))
         if apart or not pairs:
@@ -101,5 +101,5 @@ def text_of(premise: Premise, most: int | None = MOST_NAMED) -> str:
     if premise.kind in ACCEPTABLE:
         if users := some(premise.operations[1:], most):
             text += f" This puts it in one group with the writers that use {facts['subjects']}: {users}."
-        text += f" If no such write of this operation can ever change a row, accept {tag(name_of(premise))}."
+        text += f" If every such write of this operation changes no row on any data, accept {tag(name_of(premise))}."
     return printable(text)

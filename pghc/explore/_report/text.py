@@ -11,7 +11,7 @@ from pghc.errors import BadInput
 from pghc.explore._analysis import counterexample
 from pghc.explore._analysis.causes import RootCause
 from pghc.explore._analysis.counterexample import Counterexample
-from pghc.explore._analysis.doubts import name_of
+from pghc.explore._analysis.doubts import ACCEPTABLE, name_of
 from pghc.explore._analysis.summary import Summary
 from pghc.explore._model.products import POSTGRES, PRODUCTS, title_of
 from pghc.explore._model.transaction import Transaction
@@ -241,7 +241,9 @@ class Page:
         return " ".join(sentences)
 
     def _next_step(self) -> Iterator[str]:
-        if self._summary.open_warnings or any(cause.is_open for cause in self._summary.causes):
+        summary = self._summary
+        has_doubt = any(reason.kind in ACCEPTABLE for reason in summary.reasons)
+        if has_doubt or summary.open_warnings or any(cause.is_open for cause in summary.causes):
             every_pair = "" if self._everything else " `--all` shows every pair."
             yield f'To accept a [NAME], write `"NAME" = "your reason"` under `[accept]` in a TOML file.{every_pair}'
 

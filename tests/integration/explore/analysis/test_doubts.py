@@ -28,7 +28,8 @@ SCHEMA = """
         $$ begin if old.id > 1000 then update setting set theme = 'black'; end if; return null; end $$;
     create trigger mourned after update on seat for each row execute function mourn();
     create trigger mourned after delete on ticket for each row execute function mourn();
-    create table job (id int primary key, state text);"""
+    create table job (id int primary key, state text);
+    create view winner as select * from setting where exists (select from prize);"""
 COMMENT = "insert into comment (post) values ('first')"
 UNDER_100 = "where (select count(*) from comment) < 100"
 LIMITED = f"insert into comment (post) select 'first' {UNDER_100}"
@@ -148,7 +149,9 @@ NO_DELETE = "no delete: setting for sign up"
 
 def test_a_delete_that_never_ran_names_the_operations_that_it_places_until_the_user_accepts_it(explored):
     work = {"sign up": SIGN_UP, "win": WIN}
-    [reason] = explored(work, repeats=0).plan.reasons
+    result = explored(work, repeats=0)
+    [reason] = result.plan.reasons
+    assert "To accept a [NAME], write" in str(result)
     assert "This puts it in one group with the writers that use setting: win." in reason.text
     assert reason.text.endswith(f"accept [{NO_DELETE}].")
     accepted = explored(work, accept={NO_DELETE: "A new user has no settings."}, repeats=0)
@@ -167,6 +170,20 @@ def test_each_write_that_never_ran_is_told_and_accepted_by_itself(explored):
     assert sorted(reasons(explored(work, repeats=0))) == [("no delete", "setting"), ("no update", "prize")]
     result = explored(work, accept={NO_DELETE: "Known."}, repeats=0)
     assert (result.plan.anywhere, reasons(result)) == ((), [("no update", "prize")])
+
+
+def test_the_name_of_a_delete_from_a_view_does_not_accept_a_delete_from_a_table_that_the_view_reads(explored):
+    work = {
+        "sign up": """delete from winner where who = 'bob'; insert into setting values (gen_random_uuid());
+                      delete from prize where false; insert into prize default values"""
+    }
+    result = explored(work, accept={"no delete: winner for sign up": "Known."}, repeats=0)
+    assert (result.plan.anywhere, reasons(result), result.unused) == ((), [("no delete", "prize")], [])
+
+
+def test_a_write_that_never_ran_is_no_reason_for_a_group_that_a_finding_needs(explored):
+    result = explored({"sign up": "delete from job where id = 7; insert into job values (1, 'new')"}, repeats=0)
+    assert (result.plan.groups, result.plan.reasons) == ((("sign up",),), ())
 
 
 def test_an_accepted_write_without_a_row_does_not_settle_an_insert_that_never_ran(explored):

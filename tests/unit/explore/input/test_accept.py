@@ -45,7 +45,7 @@ def test_a_name_that_could_occur_is_taken(name):
         ("column: item.stok", "no column 'item.stok'.*Did you mean 'item.stock'"),
         ("key: items", "no table 'items'"),
         ("column: item.stock for by", "no operation 'by'"),
-        ("no update: items for buy", "no table 'items'"),
+        ("no update: item for by", "no operation 'by'"),
         ("untested: sell", "no operation 'sell'"),
         ("pair: buy + sell", "no operation 'sell'"),
     ],
@@ -53,6 +53,15 @@ def test_a_name_that_could_occur_is_taken(name):
 def test_a_name_that_cannot_occur_is_refused(name, message):
     with pytest.raises(BadInput, match=message):
         check_names([name], OPERATIONS, TABLES)
+
+
+def test_an_entry_for_a_name_with_a_comma_does_not_cover_a_part_of_that_name():
+    operations = [*OPERATIONS, "pay"]
+    entry = entry_of("key: item for pay, then ship", "", operations)
+    assert entry.covers(Kind.KEY, "item", ["pay, then ship"])
+    assert not entry.covers(Kind.KEY, "item", ["pay"])
+    assert not entry_of("untested: pay, then ship", "", operations).covers(WarningKind.UNTESTED, "pay", ())
+    assert entry_of("key: item for pay, then ship, pay", "", operations).covers(Kind.KEY, "item", operations[2:])
 
 
 def test_an_entry_covers_only_its_kind_its_subjects_and_its_operations():
