@@ -43,7 +43,7 @@ def doubts_of(surveys: Sequence[Survey], accepted: Sequence[Conflict], readers: 
 
 
 def name_of(doubt: Premise) -> str:
-    """The name that accepts this `ACCEPTABLE` doubt, and no other."""
+    """The name that accepts this `ACCEPTABLE` doubt."""
     return name_for_operation(ACCEPTABLE[doubt.kind], doubt.target, doubt.operations[0])
 
 
@@ -81,10 +81,10 @@ def _writes_that_never_ran(survey: Survey, behaviour: Behaviour, writers: Collec
         if warning.kind is WarningKind.NO_ROW and warning.subject == behaviour.name:
             warned |= warning.tables
     for write, tables in _unrun_writes(behaviour, survey.evidence.schema):
-        if tables.isdisjoint(warned):
+        if not tables <= warned:
             users = [other for other in writers if survey.usage[other].tables & tables]
             doubt = _doubt(_UNRUN[write.verb], behaviour.name, tables, dict.fromkeys([behaviour.name, *users]))
-            yield doubt._replace(target=write.table)
+            yield doubt._replace(target=write.table if write.table.isidentifier() else f'"{write.table}"')
 
 
 def plain_readers(survey: Survey) -> set[str]:

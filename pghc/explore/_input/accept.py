@@ -21,43 +21,39 @@ _FOR = " for "
 
 
 class Entry(NamedTuple):
-    """One line of ``[accept]``. ``operations``: the text after "for". If it is empty, all operations are covered.
+    """One line of ``[accept]``. ``operations``: those after "for". If there are none, all operations are covered.
 
-    ``with_commas``: the names of operations that look like a list, such as "pay, then ship".
+    ``as_operations``: the ``subjects``, split as a list of operations. So "pay, then ship" does not list "pay".
     """
 
     name: str
     reason: str
     kind: str
     subjects: str
-    operations: str
-    with_commas: tuple[str, ...]
+    as_operations: tuple[str, ...]
+    operations: tuple[str, ...] = ()
 
     def covers(self, kind: NameKind, subject: str | Column, operations: Iterable[str]) -> bool:
-        if kind.label != self.kind or not self._lists(self.subjects, str(subject)):
+        if kind.subject == "operation":
+            is_listed = _is_among(str(subject), self.as_operations)
+        else:
+            is_listed = _lists(self.subjects, str(subject))
+        if kind.label != self.kind or not is_listed:
             return False
-        return not self.operations or all(self._lists(self.operations, operation) for operation in operations)
-
-    def _lists(self, text: str, item: str) -> bool:
-        """Whether the item is in this list with commas. It may have commas, but not be a part of a longer name."""
-        for name in self.with_commas:
-            if name not in item:
-                text = text.replace(name, "(another name)")
-        return f", {item}, " in f", {text}, " or f", {printable(item)}, " in f", {text}, "
+        return not self.operations or all(_is_among(operation, self.operations) for operation in operations)
 
 
 def entry_of(name: str, reason: str, operations: Collection[str]) -> Entry:
     """``operations``: all names of operations. They tell the "for" of an entry from that of "search for items"."""
     kind, _, rest = name.partition(":")
     kind, rest = kind.strip(), rest.strip()
-    with_commas = tuple(sorted((operation for operation in operations if ", " in operation), key=len, reverse=True))
     position = rest.find(_FOR)
     while position >= 0 and _unknown(rest, operations):
-        narrowing = rest[position + len(_FOR) :]
+        subjects, narrowing = rest[:position], rest[position + len(_FOR) :]
         if not _unknown(narrowing, operations):
-            return Entry(name, reason, kind, rest[:position], narrowing, with_commas)
+            return Entry(name, reason, kind, subjects, _items(subjects, operations), _items(narrowing, operations))
         position = rest.find(_FOR, position + 1)
-    return Entry(name, reason, kind, rest, "", with_commas)
+    return Entry(name, reason, kind, rest, _items(rest, operations))
 
 
 def name_for_operation(kind: NameKind, subject: str, operation: str) -> str:
@@ -91,15 +87,34 @@ def check_names(accepted: Iterable[str], operations: Collection[str], tables: It
             raise _refusal(name, f"there is no {noun} {subject!r}", subject, known[noun])
 
 
-def _unknown(text: str, known: Collection[str]) -> str:
-    """The first item of this list with commas that is not known. Empty if all are."""
+def _lists(text: str, item: str) -> bool:
+    """Whether the item is in this list with commas. The item may have commas of its own."""
+    return f", {item}, " in f", {text}, " or f", {printable(item)}, " in f", {text}, "
+
+
+def _is_among(name: str, items: Collection[str]) -> bool:
+    return name in items or printable(name) in items
+
+
+def _items(text: str, known: Collection[str]) -> tuple[str, ...]:
+    """Split a list at its commas, but not within a known name."""
+    items = []
     rest = f"{text}, "
     longest_first = sorted([*known, *map(printable, known)], key=len, reverse=True)
     while rest:
-        item = next((item for item in longest_first if rest.startswith(f"{item}, ")), None)
-        if item is None:
-            return rest.partition(", ")[0] or text
+        up_to_a_comma = rest.partition(", ")[0]
+        item = next((name for name in longest_first if rest.startswith(f"{name}, ")), up_to_a_comma)
+        items.append(item)
         rest = rest.removeprefix(f"{item}, ")
+    return tuple(items)
+
+
+def _unknown(text: str, known: Collection[str]) -> str:
+    """The first item of this list with commas that is not known. Empty if all are."""
+    names = {*known, *map(printable, known)}
+    for item in _items(text, known):
+        if item not in names:
+            return item or text
     return ""
 
 

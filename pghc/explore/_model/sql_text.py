@@ -34,8 +34,8 @@ _WRITES = {
     ("merge", "into"): "merges into",
     ("update",): "updates",
 }
-#: After these, "update" begins no statement: ``for update``, ``for no key update``, ``do update``.
-_BEFORE_OTHER_UPDATE = {"for", "key", "do"}
+#: After these, "update" begins no statement: ``for update``, ``for no key update``.
+_BEFORE_OTHER_UPDATE = {"for", "key"}
 #: The branches of an upsert and of a MERGE, which write the table of their statement.
 _BRANCHES = {
     ("do", "update"): "updates",
@@ -225,6 +225,8 @@ def writes(statement: str) -> Iterator[WrittenTable]:
     texts = _texts(statement)
     for position in range(len(texts)):
         if position and texts[position - 1] in _BEFORE_OTHER_UPDATE:
+            continue
+        if texts[position : position + 2] == ("update", "set"):  # a branch, unlike a rule's ``do update TABLE``
             continue
         for opening, verb in _WRITES.items():
             after = position + len(opening)

@@ -34,9 +34,9 @@ _TEXTS = {
         "{name} may have a limit: it may count the rows of {subjects} that {others} wrote, and the repeats found no "
         "end. If it has one, seed {subjects} close to the limit."
     ),
-    Assumed.NO_INSERT: "{name} has an insert into {subjects} that never ran. To test it, seed no row that it finds.",
-    Assumed.NO_UPDATE: "{name} has an update of {subjects} that never ran. To test it, seed a row that it finds.",
-    Assumed.NO_DELETE: "{name} has a delete from {subjects} that never ran. To test it, seed a row that it finds.",
+    Assumed.NO_INSERT: "{name} has an insert into {target} that never ran. To test it, seed no row that it finds.",
+    Assumed.NO_UPDATE: "{name} has an update of {target} that never ran. To test it, seed a row that it finds.",
+    Assumed.NO_DELETE: "{name} has a delete from {target} that never ran. To test it, seed a row that it finds.",
     Assumed.READER: (
         "{name} reads {subjects}, but its answer never changed, so it may be a refusal. To test it, seed a row that "
         "it shows and another operation changes, or accept its warning."
@@ -93,6 +93,7 @@ def sentences(summary: Summary, *, everything: bool) -> list[str]:
 def text_of(premise: Premise, most: int | None = MOST_NAMED) -> str:
     facts = {
         "subjects": some(premise.subjects, most),
+        "target": premise.target,
         "pairs": some(map(title, premise.pairs), most),
         "name": quoted(premise.operations[:1]),
         "others": quoted(pair[-1] for pair in premise.pairs),

@@ -29,7 +29,10 @@ SCHEMA = """
     create trigger mourned after update on seat for each row execute function mourn();
     create trigger mourned after delete on ticket for each row execute function mourn();
     create table job (id int primary key, state text);
-    create view winner as select * from setting where exists (select from prize);"""
+    create view winner as select * from setting where exists (select from prize);
+    create table "Prize, for review" (id uuid primary key default gen_random_uuid());
+    create table visit (id uuid primary key default gen_random_uuid());
+    create rule tidy as on insert to visit do also delete from setting where who = 'expired';"""
 COMMENT = "insert into comment (post) values ('first')"
 UNDER_100 = "where (select count(*) from comment) < 100"
 LIMITED = f"insert into comment (post) select 'first' {UNDER_100}"
@@ -179,6 +182,27 @@ def test_the_name_of_a_delete_from_a_view_does_not_accept_a_delete_from_a_table_
     }
     result = explored(work, accept={"no delete: winner for sign up": "Known."}, repeats=0)
     assert (result.plan.anywhere, reasons(result), result.unused) == ((), [("no delete", "prize")], [])
+
+
+def test_the_warning_about_a_table_that_a_view_reads_does_not_settle_a_delete_from_the_view(explored):
+    body = "delete from winner where who = 'bob'; insert into setting values (gen_random_uuid()); delete from prize"
+    result = explored({"sign up": body}, accept={"no row: sign up": "Known."}, repeats=0)
+    assert result.plan.anywhere == ()
+    assert '"sign up" has a delete from winner that never ran' in str(result)
+
+
+def test_the_name_for_a_table_that_looks_like_a_list_accepts_only_that_table(explored):
+    tables = ['"Prize, for review"', "prize"]
+    body = "".join(f"delete from {table} where false; insert into {table} default values;" for table in tables)
+    result = explored({"it": body}, accept={'no delete: "prize, for review" for it': "Known."}, repeats=0)
+    assert (reasons(result), result.unused) == ([("no delete", "prize")], [])
+
+
+def test_a_write_of_a_rule_that_never_ran_makes_a_group(explored):
+    result = explored(
+        {"it": "insert into visit default values; insert into setting values (gen_random_uuid())"}, repeats=0
+    )
+    assert reasons(result) == [("no delete", "setting")]
 
 
 def test_a_write_that_never_ran_is_no_reason_for_a_group_that_a_finding_needs(explored):

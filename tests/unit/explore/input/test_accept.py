@@ -64,6 +64,11 @@ def test_an_entry_for_a_name_with_a_comma_does_not_cover_a_part_of_that_name():
     assert entry_of("key: item for pay, then ship, pay", "", operations).covers(Kind.KEY, "item", operations[2:])
 
 
+def test_a_name_with_a_comma_leaves_a_list_alone_that_only_begins_like_it():
+    entry = entry_of("key: item for pay, ship order", "", ["pay", "ship order", "pay, ship"])
+    assert entry.covers(Kind.KEY, "item", ["pay", "ship order"])
+
+
 def test_an_entry_covers_only_its_kind_its_subjects_and_its_operations():
     entry = entry_of("undone: item.price, item.stock for buy, search for items", "", OPERATIONS)
     assert entry.covers(Kind.UNDONE, "item.stock", ["buy", "search for items"])
