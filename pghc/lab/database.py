@@ -249,7 +249,7 @@ class Database:
         if self._closed:
             return
         for connection in self._connections.values():
-            connection.close()
+            _close_between_statements(connection)
         self._zookeepers.clear()
         self._sequencers.clear()
         with ThreadPoolExecutor(len(self._clients) or 1) as pool:  # the end of each session waits for a quorum
@@ -334,6 +334,18 @@ def _stock_client(view: View) -> KazooClient:
         what = f"{view.region}: no ZooKeeper server with a quorum answered, nothing was written"
         raise Unavailable(what, "A quorum is more than half of the servers: see `pghc status`") from error
     return client
+
+
+def _close_between_statements(connection: Connection) -> None:
+    """Python crashes if libpq frees a connection that another thread uses, such as that of an answer that still polls.
+
+    If the statement goes on for more than a second, the drop of the database ends its session.
+    """
+    if connection.lock.acquire(timeout=1):
+        try:
+            connection.close()
+        finally:
+            connection.lock.release()
 
 
 def _end(client: KazooClient) -> None:

@@ -1,0 +1,19 @@
+"""A database may be closed while a reader's thread still uses its connection."""
+
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+
+from pghc import Lab
+
+
+def test_a_running_statement_is_ended_by_its_server_and_keeps_its_connection_until_then(cluster):
+    with ThreadPoolExecutor() as pool:
+        with Lab(cluster).database() as db:
+            connection = db[db.regions[0]]
+            sleeping = pool.submit(connection.execute, "select pg_sleep(120)")
+            while not connection.lock.locked() and not sleeping.done():
+                time.sleep(0.01)
+        assert isinstance(sleeping.exception(timeout=60), psycopg.errors.AdminShutdown)
+    assert connection.closed
