@@ -339,7 +339,7 @@ def _stock_client(view: View) -> KazooClient:
 def _close_between_statements(connection: Connection) -> None:
     """Python crashes if libpq frees a connection that another thread uses, such as that of an answer that still polls.
 
-    If the statement goes on for more than a second, the drop of the database ends its session.
+    A connection that is still busy after a second stays open. Postgres ends its session when the database is dropped.
     """
     if connection.lock.acquire(timeout=1):
         try:
