@@ -107,20 +107,45 @@ def _altered(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]
 
 
 def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[sql_text.WrittenTable, set[str]]]:
-    """Each write in its SQL of a kind that no run has made in these tables."""
+    """Each write in its SQL of a kind that no run has made where it writes, with all tables that its name uses."""
+    writes = _writes_in_sql(behaviour, schema)
+    destinations = {write: _destinations(write, writes, schema) for write in writes}
+    unrun = {}
+    for write, tables in destinations.items():
+        verbs = {other.verb for other in writes if destinations[other] & tables}
+        is_updated = verbs != {"inserts into", "deletes from"}  # a foreign key may update, too
+        if tables and write.verb not in _verbs_seen(behaviour, tables, is_updated=is_updated):
+            unrun[write._replace(schema="")] = _used(write, schema)
+    yield from unrun.items()
+
+
+def _writes_in_sql(behaviour: Behaviour, schema: Schema) -> list[sql_text.WrittenTable]:
     targets = set(map(sql_text.bare, behaviour.targets))
     on_writes = [schema.definitions.get(sql_text.on_write(table), "") for table in behaviour.targets]
     of_other_events = sql_text.reached(on_writes, schema.definitions) - _triggered(behaviour, schema)
-    written: dict[sql_text.WrittenTable, set[str]] = {}
-    for statement in sorted({*behaviour.sql, *behaviour.transaction.writing_texts}):
+    unsent = sql_text.reached(behaviour.transaction.writing_texts, schema.definitions)
+    writes = []
+    for statement in sorted(behaviour.sql | unsent):
         for write in sql_text.branches(statement):
-            names = write.tables(schema.definitions)
-            if statement not in of_other_events or names & targets:
-                written[write] = schema.tables_among(names)
-    for write, tables in written.items():
-        is_updated = write._replace(verb="updates") in written
-        if tables and write.verb not in _verbs_seen(behaviour, tables, is_updated=is_updated):
-            yield write, tables
+            if statement not in of_other_events or write.tables(schema.definitions) & targets:
+                writes.append(write)
+    return list(dict.fromkeys(writes))
+
+
+def _destinations(write: sql_text.WrittenTable, writes: Iterable[sql_text.WrittenTable], schema: Schema) -> set[str]:
+    """The tables whose changes show that the write has run. Those that its view only reads show nothing."""
+    namesakes = schema.destinations.get(write.table, {})
+    if write.schema:
+        schemas = {write.schema} & namesakes.keys()
+    else:  # the search path is not known, so it may be any table that no other write of this kind claims
+        claimed = {other.schema for other in writes if (other.verb, other.table) == (write.verb, write.table)}
+        schemas = namesakes.keys() - claimed or set(namesakes)
+    tables = set[str]().union(*(namesakes[name] for name in schemas))
+    return tables or _used(write, schema)  # the writes of a view's triggers and rules are judged by themselves
+
+
+def _used(write: sql_text.WrittenTable, schema: Schema) -> set[str]:
+    return schema.tables_among(write.tables(schema.definitions))
 
 
 def _triggered(behaviour: Behaviour, schema: Schema) -> set[str]:
@@ -136,7 +161,7 @@ def _triggered(behaviour: Behaviour, schema: Schema) -> set[str]:
 
 
 def _verbs_seen(behaviour: Behaviour, tables: Collection[str], *, is_updated: bool) -> set[str]:
-    """An update looks like a delete and an insert. ``is_updated``: the SQL has an update of these tables."""
+    """An update looks like a delete and an insert. ``is_updated``: take such a pair for an update."""
     verbs = set()
     for effect in behaviour.effects:
         added = len([row for row in effect.added if row.table.name in tables])

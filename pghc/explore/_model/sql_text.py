@@ -46,11 +46,14 @@ _BRANCHES = {
 
 
 class WrittenTable(NamedTuple):
+    """``schema``: empty unless the statement names it."""
+
     verb: str
     table: str
+    schema: str = ""
 
     def tables(self, definitions: Definitions) -> set[str]:
-        """With its partitions, or the tables of its view."""
+        """With its partitions, or all tables that its view uses."""
         return {self.table} | names(definitions.get(self.table, ""), definitions)
 
 
@@ -231,7 +234,9 @@ def writes(statement: str) -> Iterator[WrittenTable]:
         for opening, verb in _WRITES.items():
             after = position + len(opening)
             if texts[position:after] == opening:
-                yield WrittenTable(verb, _name_at(texts, after + 1 if texts[after : after + 1] == ("only",) else after))
+                start = after + 1 if texts[after : after + 1] == ("only",) else after
+                *_, schema, table = ["", *_parts_at(texts, start)]
+                yield WrittenTable(verb, table, schema)
 
 
 def branches(statement: str) -> Iterator[WrittenTable]:
@@ -300,9 +305,15 @@ def _texts(statement: str) -> tuple[str, ...]:
 
 def _name_at(texts: tuple[str, ...], position: int) -> str:
     """The last part of the name that begins there: id for ``shop.post.id``."""
+    return _parts_at(texts, position)[-1]
+
+
+def _parts_at(texts: tuple[str, ...], position: int) -> list[str]:
+    parts = []
     while texts[position + 1 : position + 2] == (".",):
+        parts.append(texts[position])
         position += 2
-    return texts[position] if position < len(texts) else ""
+    return [*parts, texts[position] if position < len(texts) else ""]
 
 
 def _in_context(statement: str) -> Iterator[_Word]:

@@ -76,6 +76,23 @@ _SEQUENCES = "select id, id::regclass::text, value, is_called, stride from _expl
 _UNFORCED_POLICIES = """
     select coalesce(relid, oid::regclass)::text, oid::regclass::text
     from pg_class left join pg_partition_tree(oid) on true where relrowsecurity and not relforcerowsecurity"""
+#: A write goes from a table to its partitions, and from an updatable view to the one relation after its own FROM.
+#: Postgres prints that FROM after three spaces, and the FROM of a subquery further to the right.
+_DESTINATIONS = r"""
+    with recursive steps (id, next) as (
+        select inhparent, inhrelid from pg_inherits join pg_class on oid = inhrelid where relispartition
+        union select ev_class, refobjid
+        from pg_rewrite r join pg_depend on (classid, objid) = ('pg_rewrite'::regclass, r.oid),
+            substring(pg_get_viewdef(ev_class) from '\n   FROM (?:ONLY )?((?:"[^"]*"|[^\s";])+)') as source
+        where ev_class >= 16384 and ev_type = '1' and pg_relation_is_updatable(ev_class, false) <> 0
+            and refclassid = 'pg_class'::regclass and refobjid::regclass::text = source
+    ), paths (id, destination) as (
+        select oid, oid from pg_class where oid >= 16384 and relkind in ('r', 'p', 'v')
+        union select paths.id, next from paths join steps on steps.id = destination
+    )
+    select lower(relname), lower(nspname), destination::regclass::text
+    from paths join pg_class c on c.oid = id join pg_namespace n on n.oid = relnamespace
+    where destination in (select id from _explore.tables)"""
 #: The user's objects have an oid from 16384 on.
 _DEFINITIONS = """
     select lower(proname), false, coalesce(pg_get_function_sqlbody(oid), prosrc) from pg_proc
@@ -185,6 +202,7 @@ class Catalog:
             sequences=sequences,
             definitions=_definitions(admin),
             unforced_policies=dict(admin.execute(_UNFORCED_POLICIES).fetchall()),
+            destinations=_destinations(admin),
         )
 
     @property
@@ -212,6 +230,13 @@ def _definitions(admin: BoundedConnection) -> sql_text.Definitions:
     for verb, table, functions in admin.execute(_TRIGGERS):
         definitions[sql_text.on_event(verb, table)] = functions
     return definitions
+
+
+def _destinations(admin: BoundedConnection) -> dict[str, dict[str, set[str]]]:
+    destinations: dict[str, dict[str, set[str]]] = {}
+    for name, schema, table in admin.execute(_DESTINATIONS):
+        destinations.setdefault(name, {}).setdefault(schema, set()).add(table)
+    return destinations
 
 
 def _relations(admin: BoundedConnection, tables: Sequence[Any]) -> Iterator[Relation]:

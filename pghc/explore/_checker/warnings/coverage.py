@@ -104,7 +104,7 @@ def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions
         for write in sql_text.writes(statement):
             tables = write.tables(definitions)
             if tables & targets and not tables & written:
-                found[write] = statement
+                found[write._replace(schema="")] = statement
     return found
 
 

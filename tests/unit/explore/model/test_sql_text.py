@@ -19,7 +19,7 @@ def test_the_body_of_a_do_and_a_query_in_a_string_are_sql():
 def test_only_a_statement_of_its_own_is_a_write():
     statement = """with gone as (delete from only shop."Job" returning *) insert into log select * from gone
                    for update on conflict (id) do update set n = 1"""
-    assert list(sql_text.writes(statement)) == [("deletes from", "job"), ("inserts into", "log")]
+    assert list(sql_text.writes(statement)) == [("deletes from", "job", "shop"), ("inserts into", "log", "")]
 
 
 @pytest.mark.parametrize(

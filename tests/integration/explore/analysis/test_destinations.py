@@ -1,0 +1,88 @@
+"""A write has run only if a table that it can write has changed. Other tables behind its name show nothing."""
+
+from functools import partial
+
+import pytest
+
+from tests.helpers.exploring import exploring
+
+COLUMNS = "(id uuid primary key default gen_random_uuid(), who text)"
+SCHEMA = f"""
+    create table token {COLUMNS};
+    create table member {COLUMNS};
+    create view live as select *, (select count(*) from member where false) from token;
+    create schema "The API";
+    create view "The API"."Token" as select * from only live;
+    create schema archive;
+    create table archive.token {COLUMNS};
+    create table event {COLUMNS} partition by hash (id);
+    create table every_event partition of event for values with (modulus 1, remainder 0);
+    create function greet() returns trigger language plpgsql as
+        $$ begin insert into member (who) values ('new'); delete from member where who = 'new'; return null; end $$;
+    create trigger greeted after insert on event for each row execute function greet();
+    create view signed_in as select token.id, who from token join member using (who);
+    create function sign_in() returns trigger language plpgsql as
+        $$ begin insert into token (who) values (new.who); return new; end $$;
+    create trigger signing instead of insert on signed_in for each row execute function sign_in();
+    create table team (id uuid primary key default gen_random_uuid(), who text unique);
+    create table player (id int primary key, who text references team (who) on update cascade);
+    insert into team (who) values ('old'); insert into player values (1, 'old');"""
+
+
+@pytest.fixture(scope="module")
+def explored():
+    with exploring(SCHEMA) as explorer:
+        yield partial(explorer, repeats=0)
+
+
+def insert(table):
+    return f"insert into {table} (who) values ('new');"
+
+
+def insert_and_delete(table):
+    return f"{insert(table)} delete from {table} where who = 'new';"
+
+
+def delete_nothing(table):
+    return f"delete from {table} where false;"
+
+
+@pytest.mark.parametrize(
+    ("body", "name"),
+    [
+        (delete_nothing("live") + insert("token") + insert_and_delete("member"), "live"),
+        (delete_nothing('"The API"."Token"') + insert("token") + insert_and_delete("member"), "token"),
+        (delete_nothing("archive.token") + insert("archive.token") + insert_and_delete("token"), "token"),
+        (delete_nothing("token") + insert("token") + insert_and_delete("archive.token"), "token"),
+        (delete_nothing("event") + insert("event"), "event"),
+        (delete_nothing("token") + insert("token") + "update live set who = 'newer' where who = 'new'", "token"),
+    ],
+    ids=["view", "view of a view", "with a schema", "without a schema", "trigger of a parent", "update of a view"],
+)
+def test_no_other_write_hides_a_delete_that_never_ran(explored, body, name):
+    result = explored({"it": body})
+    assert result.plan.anywhere == ()
+    assert f"accept [no delete: {name} for it]" in str(result)
+
+
+def test_the_update_of_a_cascade_does_not_pass_for_a_delete(explored):
+    rename = "update team set who = 'new' where who = 'old'; update team set who = 'old' where who = 'new';"
+    result = explored({"it": delete_nothing("player") + rename + insert("token")})
+    assert "accept [no delete: player for it]" in str(result)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        insert("live") + insert_and_delete("member"),
+        insert('"The API"."Token"'),
+        insert("event"),
+        insert("signed_in"),
+        insert("archive.token") + insert_and_delete("token"),
+        insert("public.token") + insert("token"),
+    ],
+    ids=["view", "view of a view", "partition", "trigger of a view", "two schemas", "two spellings"],
+)
+def test_a_write_that_has_run_is_no_reason_for_doubt(explored, body):
+    plan = explored({"it": body}).plan
+    assert (plan.anywhere, plan.reasons) == (("it",), ())
