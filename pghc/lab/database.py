@@ -39,6 +39,7 @@ from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError, Unavailable
 from pghc.lab import tracing
 from pghc.lab._notebook import pod_notes
+from pghc.lab._shared_connections import close_between_statements
 from pghc.lab.writes import Message
 from pghc.plumbing.connections import closing_on_failure, libpq_options
 from pghc.plumbing.zookeeper import connect as connect_to_zookeeper
@@ -249,7 +250,7 @@ class Database:
         if self._closed:
             return
         for connection in self._connections.values():
-            _close_between_statements(connection)
+            close_between_statements(connection)
         self._zookeepers.clear()
         self._sequencers.clear()
         with ThreadPoolExecutor(len(self._clients) or 1) as pool:  # the end of each session waits for a quorum
@@ -334,18 +335,6 @@ def _stock_client(view: View) -> KazooClient:
         what = f"{view.region}: no ZooKeeper server with a quorum answered, nothing was written"
         raise Unavailable(what, "A quorum is more than half of the servers: see `pghc status`") from error
     return client
-
-
-def _close_between_statements(connection: Connection) -> None:
-    """Python crashes if libpq frees a connection that another thread uses, such as that of an answer that still polls.
-
-    A connection that is still busy after a second stays open. Postgres ends its session when the database is dropped.
-    """
-    if connection.lock.acquire(timeout=1):
-        try:
-            connection.close()
-        finally:
-            connection.lock.release()
 
 
 def _end(client: KazooClient) -> None:

@@ -17,6 +17,7 @@ import psycopg
 from kazoo.client import KazooClient, TransactionRequest
 from kazoo.exceptions import ConnectionLoss, KazooException
 
+from pghc.lab._shared_connections import shared
 from pghc.lab.database import Database
 
 __all__ = ["Client", "Interruption"]
@@ -75,8 +76,7 @@ class Client:
         self._tell: Callable[[str], None] = lambda _sentence: None
         self._ended = False
         with ExitStack() as stack:
-            self.connection = db.connect(region)
-            stack.callback(self.connection.close)
+            self.connection = stack.enter_context(shared(db.connect(region)))
             self.connection.cursor_factory = _cursor_of(self)
             self.zk = _ZooKeeper(self, **db.zookeeper_options(region))
             stack.callback(self.zk.close)

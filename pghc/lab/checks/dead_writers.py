@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from functools import partial
 from typing import Any, TypeVar
 
@@ -17,6 +17,7 @@ from pghc.errors import raised
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._shared_connections import shared
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 
@@ -45,7 +46,7 @@ create trigger pause before insert or update or delete on notice for each statem
 def filling(lab: Lab, fill: Fill) -> str:
     """``fill`` lets the chain continue, whether the owner of the number is dead, slow or about to commit."""
     with lab.database() as db, ExitStack() as stack:
-        primaries = {region: stack.enter_context(closing(db.connect(region))) for region in db.regions}
+        primaries = {region: stack.enter_context(shared(db.connect(region))) for region in db.regions}
 
         def take(owner: str, filler: str) -> Callable[[], object]:
             """Give ``owner`` the next number. Returns the reader's call that fills it from ``filler``."""
@@ -102,7 +103,7 @@ def _chains(db: Database) -> dict[str, list[Row]]:
 def fenced_write(lab: Lab, write: Write) -> str:
     """``write`` refuses a token that is older than the newest one that has written, also in a race."""
     region = lab.regions[0]
-    with lab.database(f"{NOTICE}; {PAUSES}") as db, closing(db.connect(region)) as connection:
+    with lab.database(f"{NOTICE}; {PAUSES}") as db, shared(db.connect(region)) as connection:
         observer = db[region]
         accepted: list[int] = []
         body = ""
@@ -118,7 +119,7 @@ def fenced_write(lab: Lab, write: Write) -> str:
             _compare(observer, story, found, allowed, body)
         if observer.execute("select token from notice").fetchall() == [(0,)]:
             raise Wrong("The column token is still 0. Store the token there, because holders share no Python variable.")
-        with closing(db.connect(region)) as rival:
+        with shared(db.connect(region)) as rival:
             _overtaken(observer, connection, rival, write)
     return "A holder can write many times. Once its successor has written, its writes change nothing."
 
