@@ -15,6 +15,7 @@ from pghc.explore._model import sql_text
 from pghc.explore._model.anomaly import Kind
 from pghc.explore._model.rows import tables_in
 from pghc.explore._model.schema import Schema
+from pghc.explore._model.sql_text import WrittenTable
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import Sign, UnrunWrite, WarningKind
 
@@ -106,10 +107,10 @@ def _altered(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]
     return set[str]().union(*(tables_in(without(ignored, effect.changes)) for effect in behaviour.effects))
 
 
-def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[sql_text.WrittenTable, set[str]]]:
+def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[WrittenTable, set[str]]]:
     """Each write in its SQL of a kind that no run has made where it writes, with all tables that its name uses."""
     writes = _writes_in_sql(behaviour, schema)
-    destinations = {write: _destinations(write, writes, schema) for write in writes}
+    destinations = {write: _destinations(write, writes, behaviour.targets, schema) for write in writes}
     unrun = {}
     for write, tables in destinations.items():
         verbs = {other.verb for other in writes if destinations[other] & tables}
@@ -119,32 +120,32 @@ def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[sql_te
     yield from unrun.items()
 
 
-def _writes_in_sql(behaviour: Behaviour, schema: Schema) -> list[sql_text.WrittenTable]:
+def _writes_in_sql(behaviour: Behaviour, schema: Schema) -> list[WrittenTable]:
     targets = set(map(sql_text.bare, behaviour.targets))
     on_writes = [schema.definitions.get(sql_text.on_write(table), "") for table in behaviour.targets]
     of_other_events = sql_text.reached(on_writes, schema.definitions) - _triggered(behaviour, schema)
-    unsent = sql_text.reached(behaviour.transaction.writing_texts, schema.definitions)
+    in_function = sql_text.reached(behaviour.transaction.sql_texts, schema.definitions)
     writes = []
-    for statement in sorted(behaviour.sql | unsent):
+    for statement in sorted(behaviour.sql | in_function):
         for write in sql_text.branches(statement):
             if statement not in of_other_events or write.tables(schema.definitions) & targets:
                 writes.append(write)
     return list(dict.fromkeys(writes))
 
 
-def _destinations(write: sql_text.WrittenTable, writes: Iterable[sql_text.WrittenTable], schema: Schema) -> set[str]:
+def _destinations(write: WrittenTable, writes: Iterable[WrittenTable], targets: set[str], schema: Schema) -> set[str]:
     """The tables whose changes show that the write has run. Those that its view only reads show nothing."""
-    namesakes = schema.destinations.get(write.table, {})
+    namesakes = schema.destinations.get((write.verb, write.table), {})
     if write.schema:
         schemas = {write.schema} & namesakes.keys()
-    else:  # the search path is not known, so it may be any table that no other write of this kind claims
-        claimed = {other.schema for other in writes if (other.verb, other.table) == (write.verb, write.table)}
-        schemas = namesakes.keys() - claimed or set(namesakes)
+    else:  # the search path is not known, but a target that no other write names must be this one's
+        named = {other.schema for other in writes if (other.verb, other.table) == (write.verb, write.table)}
+        schemas = {name for name in namesakes if name not in named and namesakes[name] & targets} or set(namesakes)
     tables = set[str]().union(*(namesakes[name] for name in schemas))
     return tables or _used(write, schema)  # the writes of a view's triggers and rules are judged by themselves
 
 
-def _used(write: sql_text.WrittenTable, schema: Schema) -> set[str]:
+def _used(write: WrittenTable, schema: Schema) -> set[str]:
     return schema.tables_among(write.tables(schema.definitions))
 
 

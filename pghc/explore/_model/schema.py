@@ -51,8 +51,8 @@ class Schema:
     """``aliases``: for each table, its schema and name without quotes, and those of which it is a partition.
 
     ``unforced_policies``: for each table or partition whose policies the owner skips, the table that has them.
-    ``destinations``: by the name and then the schema of a table or a view, in lower case, the tables that get its rows.
-    A view that only its triggers or rules can write has none.
+    ``destinations``: by a write's verb and name, and then by the schema of that name, the tables that it changes.
+    A write that a view's trigger or rule replaces has none.
     """
 
     tables: Mapping[str, Table] = field(default_factory=dict)
@@ -60,7 +60,7 @@ class Schema:
     sequences: Mapping[str, Position] = field(default_factory=dict)
     definitions: sql_text.Definitions = field(default_factory=dict)
     unforced_policies: Mapping[str, str] = field(default_factory=dict)
-    destinations: Mapping[str, Mapping[str, set[str]]] = field(default_factory=dict)
+    destinations: Mapping[tuple[str, str], Mapping[str, set[str]]] = field(default_factory=dict)
 
     def sequences_among(self, words: Iterable[str]) -> set[str]:
         return {name for name in self._named_by(words) if name in self.sequences}

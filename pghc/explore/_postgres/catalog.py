@@ -76,21 +76,27 @@ _SEQUENCES = "select id, id::regclass::text, value, is_called, stride from _expl
 _UNFORCED_POLICIES = """
     select coalesce(relid, oid::regclass)::text, oid::regclass::text
     from pg_class left join pg_partition_tree(oid) on true where relrowsecurity and not relforcerowsecurity"""
-#: A write goes from a table to its partitions, and from an updatable view to the one relation after its own FROM.
-#: Postgres prints that FROM after three spaces, and the FROM of a subquery further to the right.
+#: A write goes from a table to its partitions. From a view it goes to the relation after the view's own FROM, unless
+#: a trigger or a rule runs instead. Postgres prints that FROM after three spaces, and a subquery's further right.
 _DESTINATIONS = r"""
-    with recursive steps (id, next) as (
-        select inhparent, inhrelid from pg_inherits join pg_class on oid = inhrelid where relispartition
-        union select ev_class, refobjid
+    with recursive events (verb, bit, event) as (
+        values ('inserts into', 4, '3'), ('deletes from', 8, '4'), ('updates', 16, '2')
+    ), sources (id, source) as (
+        select ev_class, refobjid
         from pg_rewrite r join pg_depend on (classid, objid) = ('pg_rewrite'::regclass, r.oid),
-            substring(pg_get_viewdef(ev_class) from '\n   FROM (?:ONLY )?((?:"[^"]*"|[^\s";])+)') as source
-        where ev_class >= 16384 and ev_type = '1' and pg_relation_is_updatable(ev_class, false) <> 0
-            and refclassid = 'pg_class'::regclass and refobjid::regclass::text = source
-    ), paths (id, destination) as (
-        select oid, oid from pg_class where oid >= 16384 and relkind in ('r', 'p', 'v')
-        union select paths.id, next from paths join steps on steps.id = destination
+            substring(pg_get_viewdef(ev_class) from '\n   FROM (?:ONLY )?((?:"[^"]*"|[^\s";])+)') as name
+        where ev_class >= 16384 and ev_type = '1' and refclassid = 'pg_class'::regclass
+            and refobjid::regclass::text = name
+    ), steps (verb, id, next) as (
+        select verb, inhparent, inhrelid from events, pg_inherits join pg_class on oid = inhrelid where relispartition
+        union select verb, id, source from events, sources
+        where not exists (select from pg_trigger where tgrelid = id and tgtype & 64 > 0 and tgtype & bit > 0)
+            and not exists (select from pg_rewrite where ev_class = id and is_instead and ev_type::text = event)
+    ), paths (verb, id, destination) as (
+        select verb, oid, oid from events, pg_class where oid >= 16384 and relkind in ('r', 'p', 'v')
+        union select p.verb, p.id, next from paths p join steps s on (s.verb, s.id) = (p.verb, destination)
     )
-    select lower(relname), lower(nspname), destination::regclass::text
+    select verb, lower(relname), lower(nspname), destination::regclass::text
     from paths join pg_class c on c.oid = id join pg_namespace n on n.oid = relnamespace
     where destination in (select id from _explore.tables)"""
 #: The user's objects have an oid from 16384 on.
@@ -232,10 +238,10 @@ def _definitions(admin: BoundedConnection) -> sql_text.Definitions:
     return definitions
 
 
-def _destinations(admin: BoundedConnection) -> dict[str, dict[str, set[str]]]:
-    destinations: dict[str, dict[str, set[str]]] = {}
-    for name, schema, table in admin.execute(_DESTINATIONS):
-        destinations.setdefault(name, {}).setdefault(schema, set()).add(table)
+def _destinations(admin: BoundedConnection) -> dict[tuple[str, str], dict[str, set[str]]]:
+    destinations: dict[tuple[str, str], dict[str, set[str]]] = {}
+    for verb, name, schema, table in admin.execute(_DESTINATIONS):
+        destinations.setdefault((verb, name), {}).setdefault(schema, set()).add(table)
     return destinations
 
 

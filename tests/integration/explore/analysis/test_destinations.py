@@ -15,6 +15,8 @@ SCHEMA = f"""
     create view "The API"."Token" as select * from only live;
     create schema archive;
     create table archive.token {COLUMNS};
+    create table note {COLUMNS};
+    create table archive.note {COLUMNS};
     create table event {COLUMNS} partition by hash (id);
     create table every_event partition of event for values with (modulus 1, remainder 0);
     create function greet() returns trigger language plpgsql as
@@ -24,6 +26,11 @@ SCHEMA = f"""
     create function sign_in() returns trigger language plpgsql as
         $$ begin insert into token (who) values (new.who); return new; end $$;
     create trigger signing instead of insert on signed_in for each row execute function sign_in();
+    create view request as select * from token;
+    create rule filed as on insert to request do instead insert into archive.note (who) values (new.who);
+    create view draft as select * from member;
+    create trigger signing instead of insert on draft for each row execute function sign_in();
+    create function purge() returns void language sql as $$ delete from token where who = 'old' $$;
     create table team (id uuid primary key default gen_random_uuid(), who text unique);
     create table player (id int primary key, who text references team (who) on update cascade);
     insert into team (who) values ('old'); insert into player values (1, 'old');"""
@@ -65,6 +72,15 @@ def test_no_other_write_hides_a_delete_that_never_ran(explored, body, name):
     assert f"accept [no delete: {name} for it]" in str(result)
 
 
+def test_a_stored_function_that_python_never_calls_has_a_delete_that_never_ran(explored):
+    def sign_in(db):
+        db.execute(insert("token"))
+        if db.execute("select from member").rowcount:
+            db.execute("select purge()")
+
+    assert "accept [no delete: token for it]" in str(explored({"it": sign_in}))
+
+
 def test_the_update_of_a_cascade_does_not_pass_for_a_delete(explored):
     rename = "update team set who = 'new' where who = 'old'; update team set who = 'old' where who = 'new';"
     result = explored({"it": delete_nothing("player") + rename + insert("token")})
@@ -79,9 +95,11 @@ def test_the_update_of_a_cascade_does_not_pass_for_a_delete(explored):
         insert("event"),
         insert("signed_in"),
         insert("archive.token") + insert_and_delete("token"),
-        insert("public.token") + insert("token"),
+        insert("public.note") + insert("note"),
+        insert("request"),
+        insert("draft"),
     ],
-    ids=["view", "view of a view", "partition", "trigger of a view", "two schemas", "two spellings"],
+    ids=["view", "view of a view", "partition", "join", "two schemas", "two spellings", "rule", "trigger"],
 )
 def test_a_write_that_has_run_is_no_reason_for_doubt(explored, body):
     plan = explored({"it": body}).plan
