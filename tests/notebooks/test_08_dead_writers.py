@@ -111,3 +111,14 @@ def fenced_write(connection, token, body):
 
 def test_a_token_in_a_python_variable_is_red(lesson: Lesson) -> None:
     assert "The column token is still 0" in lesson.answer("fence", IN_MEMORY)
+
+
+NO_COMMIT = """
+def fenced_write(connection, token, body):
+    connection.execute("begin; lock table notice")
+    return connection.execute("update notice set body = %s, token = %s", [body, token]).rowcount == 1
+"""
+
+
+def test_a_write_that_keeps_its_lock_is_red_and_does_not_block_the_check(lesson: Lesson) -> None:
+    assert "left a transaction open" in lesson.answer("fence", NO_COMMIT)

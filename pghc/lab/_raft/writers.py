@@ -11,6 +11,7 @@ from pghc.chain import Row
 from pghc.cluster.connections import Connection
 from pghc.errors import BadInput, Indefinite
 from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._shared_connections import shared
 from pghc.lab.database import Database
 from pghc.lab.race import chain_of
 from pghc.verify import history
@@ -40,7 +41,7 @@ class Writers:
         if len(self._running) == len(NAMES):
             raise BadInput(f"all {len(NAMES)} writers have begun", "For more appends, use lab.race.")
         name = NAMES[len(self._running)]
-        connection = self._open.enter_context(self._db.connect(region))
+        connection = self._open.enter_context(shared(self._db.connect(region)))
         self._running[name] = in_thread(lambda: self._write(connection, region, name))
 
     def wait(self) -> dict[str, int]:

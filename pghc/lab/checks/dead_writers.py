@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future, wait
 from contextlib import ExitStack
 from functools import partial
@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 import psycopg
 from kazoo.client import KazooClient
+from psycopg.pq import TransactionStatus
 
 from pghc.core.chain import START, Row, following
 from pghc.errors import raised
@@ -56,7 +57,7 @@ def filling(lab: Lab, fill: Fill) -> str:
 
         last = START
         for filler, owner in zip(db.regions, [*db.regions[1:], db.regions[0]], strict=True):
-            last = _late_owner(db, following(last, owner), last, filler, take(owner, filler))
+            last = _late_owner(db, following(last, owner), last, filler, take(owner, filler), primaries.values())
         filler = db.regions[0]
         owner = db.regions[-1]
         new_case("an owner that is about to commit")
@@ -66,17 +67,21 @@ def filling(lab: Lab, fill: Fill) -> str:
             running = in_thread(take(owner, filler))
             _until_blocked(db[owner], primaries[owner], running)
         _result(running, story)
+        _demand_idle(primaries.values(), story)
         _next_entry(db, last, story)
     return "A dead owner stops no region, a late owner is refused, and an owner that was faster keeps its entry."
 
 
-def _late_owner(db: Database, entry: Row, last: Row, filler: str, fill: Callable[[], object]) -> Row:
+def _late_owner(
+    db: Database, entry: Row, last: Row, filler: str, fill: Callable[[], object], used: Iterable[Connection]
+) -> Row:
     """The entry that ``fill`` made after ``last``, while the owner of ``entry`` heard nothing of other regions."""
     owner = entry.node_id
     new_case(f"a late owner in {owner}")
     story = f"{owner} takes number {entry.zk_id} and stalls. {filler} fills it while replication to {owner} lags."
     with db.hold(target=owner):
         _result(in_thread(fill), story)
+        _demand_idle(used, story)
         if not any(len(chain) > last.zk_id for chain in _chains(db).values()):
             raise Wrong(f"{story} No primary has entry {entry.zk_id} afterwards.")
         if db[owner].execute(f"{INSERT} on conflict do nothing", entry).rowcount:
@@ -112,6 +117,7 @@ def fenced_write(lab: Lab, write: Write) -> str:
             story = f"After writes with the tokens {accepted} comes one with token {token}."
             text = f"write {step + 1}"
             found = _result(in_thread(partial(write, connection, token, text)), story)
+            _demand_idle([connection], story)
             allowed = token >= max(accepted, default=0)
             if allowed:
                 accepted.append(token)
@@ -137,7 +143,9 @@ def _overtaken(observer: Connection, older: Connection, newer: Connection, write
             raise Wrong(f"{story} It waits, but not for a lock in Postgres. Real holders share no Python lock.")
         overtook = passing.done()
     accepted = _result(paused, story)
-    _compare(observer, story, _result(passing, story), True, "newer")
+    found = _result(passing, story)
+    _demand_idle([older, newer], story)
+    _compare(observer, story, found, True, "newer")
     if overtook and accepted:
         raise Wrong(f"{story} The write with token 15 changed nothing, but you return {accepted!r} for it.")
 
@@ -164,3 +172,10 @@ def _result(running: Future[T], story: str) -> T:
     if error := running.exception():
         raise Wrong(f"{story} Your function raised {raised(error)}.")
     return running.result()
+
+
+def _demand_idle(connections: Iterable[Connection], story: str) -> None:
+    """The locks of an open transaction would block the check's own queries."""
+    for connection in connections:
+        if connection.info.transaction_status in (TransactionStatus.INTRANS, TransactionStatus.INERROR):
+            raise Wrong(f"{story} Your function has left a transaction open. End it before you return.")
