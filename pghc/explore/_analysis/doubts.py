@@ -7,15 +7,13 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from pghc.explore._analysis.assumptions import Assumed, Premise
 from pghc.explore._analysis.conflicts import Conflict
+from pghc.explore._analysis.unrun_writes import unrun_writes
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._checker.survey import Survey
 from pghc.explore._checker.warnings.behaviour import Behaviour
 from pghc.explore._input.accept import Entry, name_for_operation
-from pghc.explore._model import sql_text
 from pghc.explore._model.anomaly import Kind
 from pghc.explore._model.rows import tables_in
-from pghc.explore._model.schema import Schema
-from pghc.explore._model.sql_text import WrittenTable
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import Sign, UnrunWrite, WarningKind
 
@@ -81,7 +79,7 @@ def _writes_that_never_ran(survey: Survey, behaviour: Behaviour, writers: Collec
     for warning in survey.warnings:
         if warning.kind is WarningKind.NO_ROW and warning.subject == behaviour.name:
             warned |= warning.tables
-    for write, tables in _unrun_writes(behaviour, survey.evidence.schema):
+    for write, tables in unrun_writes(behaviour, survey.evidence.schema):
         if not tables <= warned:
             users = [other for other in writers if survey.usage[other].tables & tables]
             doubt = _doubt(_UNRUN[write.verb], behaviour.name, tables, dict.fromkeys([behaviour.name, *users]))
@@ -97,7 +95,7 @@ def plain_readers(survey: Survey) -> set[str]:
         sign = Sign.DOES_NOTHING if behaviour.transaction.statements else Sign.NEVER_MATTERS
         if signs.get(behaviour.name) is not sign or not behaviour.reads:
             continue
-        if behaviour.targets <= _altered(behaviour) and not any(_unrun_writes(behaviour, survey.evidence.schema)):
+        if behaviour.targets <= _altered(behaviour) and not any(unrun_writes(behaviour, survey.evidence.schema)):
             readers.add(behaviour.name)
     return readers
 
@@ -105,69 +103,3 @@ def plain_readers(survey: Survey) -> set[str]:
 def _altered(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]:
     """The tables in which it has changed a value."""
     return set[str]().union(*(tables_in(without(ignored, effect.changes)) for effect in behaviour.effects))
-
-
-def _unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[WrittenTable, set[str]]]:
-    """Each write in its SQL of a kind that no run has made where it writes, with all tables that its name uses."""
-    writes = _writes_in_sql(behaviour, schema)
-    destinations = {write: _destinations(write, writes, behaviour.targets, schema) for write in writes}
-    unrun = {}
-    for write, tables in destinations.items():
-        verbs = {other.verb for other in writes if destinations[other] & tables}
-        is_updated = verbs != {"inserts into", "deletes from"}  # a foreign key may update, too
-        if tables and write.verb not in _verbs_seen(behaviour, tables, is_updated=is_updated):
-            unrun[write._replace(schema="")] = _used(write, schema)
-    yield from unrun.items()
-
-
-def _writes_in_sql(behaviour: Behaviour, schema: Schema) -> list[WrittenTable]:
-    targets = set(map(sql_text.bare, behaviour.targets))
-    on_writes = [schema.definitions.get(sql_text.on_write(table), "") for table in behaviour.targets]
-    of_other_events = sql_text.reached(on_writes, schema.definitions) - _triggered(behaviour, schema)
-    in_function = sql_text.reached(behaviour.transaction.sql_texts, schema.definitions)
-    writes = []
-    for statement in sorted(behaviour.sql | in_function):
-        for write in sql_text.branches(statement):
-            if statement not in of_other_events or write.tables(schema.definitions) & targets:
-                writes.append(write)
-    return list(dict.fromkeys(writes))
-
-
-def _destinations(write: WrittenTable, writes: Iterable[WrittenTable], targets: set[str], schema: Schema) -> set[str]:
-    """The tables whose changes show that the write has run. Those that its view only reads show nothing."""
-    namesakes = schema.destinations.get((write.verb, write.table), {})
-    if write.schema:
-        schemas = {write.schema} & namesakes.keys()
-    else:  # the search path is not known, but a target that no other write names must be this one's
-        named = {other.schema for other in writes if (other.verb, other.table) == (write.verb, write.table)}
-        schemas = {name for name in namesakes if name not in named and namesakes[name] & targets} or set(namesakes)
-    tables = set[str]().union(*(namesakes[name] for name in schemas))
-    return tables or _used(write, schema)  # the writes of a view's triggers and rules are judged by themselves
-
-
-def _used(write: WrittenTable, schema: Schema) -> set[str]:
-    return schema.tables_among(write.tables(schema.definitions))
-
-
-def _triggered(behaviour: Behaviour, schema: Schema) -> set[str]:
-    """The statements of the triggers that it has fired, unless they also serve other events, by TG_OP."""
-    statements: set[str] = set()
-    for table in behaviour.targets:
-        for verb in _verbs_seen(behaviour, {table}, is_updated=True):
-            for function in schema.definitions.get(sql_text.on_event(verb, table), "").split(";"):
-                code = sql_text.reached([function], schema.definitions)
-                if "tg_op" not in sql_text.all_words(code):
-                    statements |= code
-    return statements
-
-
-def _verbs_seen(behaviour: Behaviour, tables: Collection[str], *, is_updated: bool) -> set[str]:
-    """An update looks like a delete and an insert. ``is_updated``: take such a pair for an update."""
-    verbs = set()
-    for effect in behaviour.effects:
-        added = len([row for row in effect.added if row.table.name in tables])
-        removed = len([row for row in effect.removed if row.table.name in tables])
-        updated = min(added, removed) if is_updated else 0
-        counts = {"inserts into": added - updated, "updates": updated, "deletes from": removed - updated}
-        verbs |= {verb for verb, count in counts.items() if count}
-    return verbs

@@ -116,6 +116,14 @@ def all_words(statements: Iterable[str]) -> set[str]:
     return found
 
 
+def calls(text: str) -> set[str]:
+    """The words before its opening parentheses, also in the body of a DO."""
+    found: set[str] = set()
+    for statement in _statements(text):
+        found |= {word for word, after in pairwise(_texts(statement)) if after == "("}
+    return found
+
+
 def has_phrase(statements: Iterable[str], first: str, second: str) -> bool:
     """Whether the two words follow each other anywhere."""
     return any((first, second) in pairwise(_texts(statement)) for statement in statements)

@@ -13,7 +13,6 @@ from pghc._sql.statements import Statement
 Operation = str | Callable[..., object]
 
 _WRITE = re.compile(r"(?i)\b(insert\s+into|delete\s+from|merge\s+into|update\s+\S+\s+set)\b")
-_QUERY = re.compile(r"(?i)\s*(select|with|call)\b")
 
 
 @dataclass(frozen=True)
@@ -33,12 +32,11 @@ class Transaction:
     @property
     def writing_texts(self) -> list[str]:
         """The SQL of the writes in its function, which an early return may skip."""
-        return [text for text in self.sql_texts if _WRITE.search(text)]
+        return [text for text in self.texts if _WRITE.search(text)]
 
     @property
-    def sql_texts(self) -> list[str]:
-        """The writes in its function, and its queries and calls, which may run a stored function."""
+    def texts(self) -> list[str]:
+        """The strings in its function."""
         function = self.function or self.operation
         constants = getattr(getattr(function, "__code__", None), "co_consts", ())
-        texts = [text for text in constants if isinstance(text, str) and text != function.__doc__]
-        return [text for text in texts if _WRITE.search(text) or _QUERY.match(text)]
+        return [text for text in constants if isinstance(text, str) and text != function.__doc__]

@@ -76,9 +76,19 @@ def test_a_stored_function_that_python_never_calls_has_a_delete_that_never_ran(e
     def sign_in(db):
         db.execute(insert("token"))
         if db.execute("select from member").rowcount:
-            db.execute("select purge()")
+            db.execute("set local lock_timeout = 1000; select purge()")
 
     assert "accept [no delete: token for it]" in str(explored({"it": sign_in}))
+
+
+def test_a_message_and_an_unsent_query_are_no_reason_for_doubt(explored):
+    def sign_in(db):
+        db.execute(insert("note"))
+        if db.execute("select from member").rowcount:
+            db.execute("select * from event")
+            raise ValueError("Select a token to purge")
+
+    assert explored({"it": sign_in}).plan.anywhere == ("it",)
 
 
 def test_the_update_of_a_cascade_does_not_pass_for_a_delete(explored):
