@@ -23,7 +23,7 @@ def warnings(behaviours: Sequence[Behaviour], evidence: Evidence) -> list[Caveat
             answer, output = behaviour.effects[0].answer, evidence.observations.outputs.get(behaviour.name, "")
             found.append(Caveat(WarningKind.UNTESTED, behaviour.name, sign, answer=answer, output=output))
         elif writes := _writes_without_rows(behaviour, evidence.schema.definitions):
-            items, statement = tuple(map(" ".join, sorted(writes))), writes[min(writes)]
+            items, statement = tuple(sorted(writes)), writes[min(writes)]
             tables = frozenset(behaviour.targets - behaviour.writes)
             found.append(Caveat(WarningKind.NO_ROW, behaviour.name, items=items, statement=statement, tables=tables))
         found += _unlike_clients(behaviour)
@@ -92,8 +92,8 @@ def _why_untested(behaviour: Behaviour) -> Sign | None:
     return None
 
 
-def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions) -> dict[sql_text.WrittenTable, str]:
-    """For example, ``delete from job where id = 1`` if there is no job, beside an insert into a log.
+def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions) -> dict[str, str]:
+    """For example, "deletes from job" with its statement if there is no job, beside an insert into a log.
 
     Postgres tells which tables were targets, but a cascade has targets, too. So the SQL must also name the write.
     """
@@ -104,7 +104,7 @@ def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions
         for write in sql_text.writes(statement):
             tables = write.tables(definitions)
             if tables & targets and not tables & written:
-                found[write._replace(schema="")] = statement
+                found[f"{write.verb} {write.table}"] = statement
     return found
 
 
