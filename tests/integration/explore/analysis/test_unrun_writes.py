@@ -28,6 +28,7 @@ SCHEMA = f"""
     create trigger signing instead of insert on signed_in for each row execute function sign_in();
     create view request as select * from token;
     create rule filed as on insert to request do instead insert into archive.note (who) values (new.who);
+    create rule noted as on delete to request do instead insert into note (who) values (old.who);
     create view draft as select * from member;
     create trigger signing instead of insert on draft for each row execute function sign_in();
     create function purge() returns void language sql as $$ delete from token where who = 'old' $$;
@@ -63,8 +64,10 @@ def delete_nothing(table):
         (delete_nothing("token") + insert("token") + insert_and_delete("archive.token"), "token"),
         (delete_nothing("event") + insert("event"), "event"),
         (delete_nothing("token") + insert("token") + "update live set who = 'newer' where who = 'new'", "token"),
+        (delete_nothing("request") + insert("note"), "request"),
+        (delete_nothing("draft") + insert("draft") + insert("member") + insert_and_delete("token"), "draft"),
     ],
-    ids=["view", "view of a view", "with a schema", "without a schema", "trigger of a parent", "update of a view"],
+    ids=["view", "view of a view", "schema", "no schema", "partition", "update", "rule", "trigger of another event"],
 )
 def test_no_other_write_hides_a_delete_that_never_ran(explored, body, name):
     result = explored({"it": body})
@@ -107,9 +110,10 @@ def test_the_update_of_a_cascade_does_not_pass_for_a_delete(explored):
         insert("archive.token") + insert_and_delete("token"),
         insert("public.note") + insert("note"),
         insert("request"),
+        insert("member") + insert_and_delete("token") + "update member set who = 'newer' where who = 'new'",
         insert("draft"),
     ],
-    ids=["view", "view of a view", "partition", "join", "two schemas", "two spellings", "rule", "trigger"],
+    ids=["view", "view of a view", "partition", "join", "two schemas", "two spellings", "rule", "update", "trigger"],
 )
 def test_a_write_that_has_run_is_no_reason_for_doubt(explored, body):
     plan = explored({"it": body}).plan
