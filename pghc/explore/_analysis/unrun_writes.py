@@ -40,7 +40,7 @@ def _writes_in_sql(behaviour: Behaviour, schema: Schema) -> list[WrittenTable]:
 
 
 def _destinations(write: WrittenTable, writes: Iterable[WrittenTable], targets: set[str], schema: Schema) -> set[str]:
-    """The tables whose changes show that the write has run. Those that its view only reads show nothing."""
+    """The tables whose changes show that the write has run. A table that its view only reads shows nothing."""
     namesakes = schema.destinations.get((write.verb, write.table), {})
     if write.schema:
         schemas = {write.schema} & namesakes.keys()
