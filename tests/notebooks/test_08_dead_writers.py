@@ -122,3 +122,26 @@ def fenced_write(connection, token, body):
 
 def test_a_write_that_keeps_its_lock_is_red_and_does_not_block_the_check(lesson: Lesson) -> None:
     assert "left a transaction open" in lesson.answer("fence", NO_COMMIT)
+
+
+OPEN_IN_THE_RACE = """
+def fenced_write(connection, token, body):
+    connection.execute("begin; {lock}")
+    update = "update notice set body = %s, token = %s where token <= %s"
+    accepted = connection.execute(update, [body, token, token]).rowcount == 1
+    if token != {token}:
+        connection.execute("commit")
+    return accepted
+"""
+
+
+@pytest.mark.parametrize(("token", "lock"), [(15, "lock table notice"), (20, "")], ids=["first", "overtaking"])
+def test_a_transaction_that_stays_open_only_in_the_race_is_named(lesson: Lesson, token: int, lock: str) -> None:
+    said = lesson.answer("fence", OPEN_IN_THE_RACE.format(token=token, lock=lock))
+    assert said.startswith("RED: Token 20 writes"), said
+    assert "left a transaction open" in said
+
+
+def test_a_write_that_closes_its_connection_is_told_so(lesson: Lesson) -> None:
+    answer = ROW_LOCK.replace("connection.transaction()", "connection").replace("connection.commit()", "")
+    assert "has closed a connection" in lesson.answer("fence", answer)

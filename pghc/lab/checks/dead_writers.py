@@ -30,6 +30,7 @@ Fill = Callable[[Mapping[str, Connection], KazooClient, str, int], object]
 Write = Callable[[Connection, int, str], object]
 
 ANSWER_SECONDS = 20.0
+KEEP_OPEN = "Leave it open for the caller. `with connection:` closes it, and `with connection.transaction():` does not."
 INSERT = "insert into chain values (%s, %s, %s)"
 NOTICE = "create table notice (id int primary key, body text, token bigint); insert into notice values (1, '', 0)"
 #: Makes a session wait before each change of the notice, while the check holds a lock named after that session
@@ -142,9 +143,13 @@ def _overtaken(observer: Connection, older: Connection, newer: Connection, write
         if not _until_blocked(observer, newer, passing):
             raise Wrong(f"{story} It waits, but not for a lock in Postgres. Real holders share no Python lock.")
         overtook = passing.done()
+        if overtook:
+            _result(passing, story)
+            _demand_idle([newer], story)
     accepted = _result(paused, story)
+    _demand_idle([older], story)
     found = _result(passing, story)
-    _demand_idle([older, newer], story)
+    _demand_idle([newer], story)
     _compare(observer, story, found, True, "newer")
     if overtook and accepted:
         raise Wrong(f"{story} The write with token 15 changed nothing, but you return {accepted!r} for it.")
@@ -177,5 +182,7 @@ def _result(running: Future[T], story: str) -> T:
 def _demand_idle(connections: Iterable[Connection], story: str) -> None:
     """The locks of an open transaction would block the check's own queries."""
     for connection in connections:
+        if connection.closed:
+            raise Wrong(f"{story} Your function has closed a connection. {KEEP_OPEN}")
         if connection.info.transaction_status in (TransactionStatus.INTRANS, TransactionStatus.INERROR):
             raise Wrong(f"{story} Your function has left a transaction open. End it before you return.")
