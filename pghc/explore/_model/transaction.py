@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pghc._sql.statements import Statement
+from pghc.explore._model import python_text
 
 #: A shell command, or a function that opens its own connection.
 Operation = str | Callable[..., object]
@@ -37,6 +38,4 @@ class Transaction:
     @property
     def texts(self) -> list[str]:
         """The strings in its function."""
-        function = self.function or self.operation
-        constants = getattr(getattr(function, "__code__", None), "co_consts", ())
-        return [text for text in constants if isinstance(text, str) and text != function.__doc__]
+        return python_text.strings(self.function or self.operation)

@@ -1,6 +1,6 @@
 """A write has run only if a table that it can write has changed. Other tables behind its name show nothing."""
 
-from functools import partial
+from functools import partial, wraps
 
 import pytest
 
@@ -82,6 +82,97 @@ def test_a_stored_function_that_python_never_calls_has_a_delete_that_never_ran(e
             db.execute("set local lock_timeout = 1000; select purge()")
 
     assert "accept [no delete: token for it]" in str(explored({"it": sign_in}))
+
+
+PURGE = "delete from token where who = 'old'"
+
+
+def signs_in_again(db):
+    db.execute(insert("token"))
+    return db.execute("select from member").rowcount
+
+
+def in_a_list(db):
+    if signs_in_again(db):
+        for statement in ["select 1", "select 2", "delete from token"]:
+            db.execute(statement)
+
+
+def in_bytes(db):
+    if signs_in_again(db):
+        db.execute(b"delete from token")
+
+
+def in_an_inner_function(db):
+    def purge():
+        db.execute("delete from token")
+
+    if signs_in_again(db):
+        purge()
+
+
+def after_a_quoted_value(db):
+    if count := signs_in_again(db):
+        db.execute(f"select '{count} days'; delete from token where who = '{count}'")
+
+
+def in_a_global_variable(db):
+    if signs_in_again(db):
+        db.execute(PURGE)
+
+
+def in_an_argument(db, statement):
+    if signs_in_again(db):
+        db.execute(statement)
+
+
+def in_an_outer_variable(statement):
+    return lambda db: in_an_argument(db, statement)
+
+
+def decorated(function):
+    @wraps(function)
+    def wrapper(db):
+        return function(db)
+
+    return wrapper
+
+
+class Accounts:
+    def in_a_method(self, db):
+        in_an_argument(db, PURGE)
+
+
+UNSENT = {
+    "list": in_a_list,
+    "bytes": in_bytes,
+    "inner function": in_an_inner_function,
+    "f-string": after_a_quoted_value,
+    "global variable": in_a_global_variable,
+    "outer variable": in_an_outer_variable(PURGE),
+    "default": lambda db, statement=PURGE: in_an_argument(db, statement),
+    "keyword default": lambda db, *, statement=PURGE: in_an_argument(db, statement),
+    "keyword of a partial": partial(in_an_argument, statement=PURGE),
+    "argument of a partial": partial(lambda statement, db: in_an_argument(db, statement), PURGE),
+    "function of a partial": partial(in_a_global_variable),
+    "decorator": decorated(in_a_global_variable),
+    "method": Accounts().in_a_method,
+}
+
+
+@pytest.mark.parametrize("place", UNSENT)
+def test_a_delete_that_python_never_sends_is_found_in_any_string_of_the_function(explored, place):
+    result = explored({"it": UNSENT[place]})
+    assert result.plan.anywhere == ()
+    assert "accept [no delete: token for it]" in str(result)
+
+
+def test_a_docstring_a_comment_and_a_value_are_no_writes(explored):
+    def sign_in(db):
+        """Others delete from token."""
+        db.execute("insert into note (who) values ('may not delete from token') -- don't delete from token")
+
+    assert explored({"it": sign_in}).plan.anywhere == ("it",)
 
 
 def test_a_message_and_an_unsent_query_are_no_reason_for_doubt(explored):
