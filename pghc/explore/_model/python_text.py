@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dis
 import inspect
 import re
 from collections.abc import Iterator
@@ -9,12 +10,13 @@ from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType
 
-#: How the rest of an f-string begins after ``'{value}``: its first quote ends an SQL string.
-_CLOSING_QUOTE = re.compile(r"[^']*'(?=[\s,);:])")
+#: Python splits ``f"select '{n} days'; delete ..."`` at the value, so the second piece begins inside an SQL string.
+#: Any string whose first quote looks like a closing one is therefore also read from that quote on.
+_CLOSING_QUOTE = re.compile(r"[^']*'(?=[\s,);:|])")
 
 
 def strings(function: object) -> list[str]:
-    """The strings in its code, and those that it names. A function that it only calls is not read."""
+    """Its string literals, and the strings in its variables. The functions that it calls are not read."""
     found = []
     for value in _values(function):
         text = value.decode(errors="replace") if isinstance(value, bytes) else value
@@ -27,7 +29,7 @@ def strings(function: object) -> list[str]:
 
 
 def _values(function: object) -> Iterator[object]:
-    """Looks through a `partial`, a bound method, and a decorator that uses `functools.wraps`."""
+    """Looks through a `partial`, a bound method, a callable object, and a decorator that uses `functools.wraps`."""
     if isinstance(function, partial):
         yield from function.args
         yield from function.keywords.values()
@@ -39,16 +41,20 @@ def _values(function: object) -> Iterator[object]:
             if value is not function.__doc__:
                 yield value
         yield from _bound_to(function)
+    elif callable(function) and isinstance(type(function).__call__, FunctionType):
+        yield from _values(type(function).__call__)
     if wrapped := getattr(function, "__wrapped__", None):
         yield from _values(wrapped)
 
 
 def _in_code(constant: object, variables: dict[str, object]) -> Iterator[object]:
-    """The constants, also in lists and inner functions, and the values of the global variables that they name."""
+    """The constants, also in lists and inner functions, and the values of the global variables that they read."""
     if isinstance(constant, CodeType):
-        yield from (variables.get(name) for name in constant.co_names)
+        for instruction in dis.get_instructions(constant):
+            if instruction.opname == "LOAD_GLOBAL":
+                yield variables.get(instruction.argval)
         yield from _in_code(constant.co_consts, variables)
-    elif isinstance(constant, tuple | frozenset):  # Python compiles a list of constants to a tuple
+    elif isinstance(constant, tuple):  # Python compiles a list of constants to a tuple
         for item in constant:
             yield from _in_code(item, variables)
     else:

@@ -283,15 +283,18 @@ def chooses(statement: str, used_random: bool) -> bool:
 def _statements(text: str) -> frozenset[str]:
     """The parts between semicolons. Those in the body of a DO count, too, and those that an EXECUTE may run."""
     found: set[str] = set()
-    start, is_do = 0, False
+    start, is_do, is_first = 0, False, True
     for token in tokens(text):
-        if token.kind is Kind.WORD and token.content == "do" and not _terms(text[start : token.start]):
+        if token.kind is Kind.COMMENT:
+            continue
+        if is_first and token.kind is Kind.WORD and token.content == "do":
             is_do = True
         elif token.kind in (Kind.STRING, Kind.BODY) and (is_do or _CODE_IN_A_STRING.match(token.content)):
             found |= _statements(token.content)
         elif token.text == ";":
             found.add(text[start : token.start])
             start, is_do = token.end, False
+        is_first = token.text == ";"
     found.add(text[start:])
     return frozenset(filter(None, map(str.strip, found)))
 

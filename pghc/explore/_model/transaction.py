@@ -13,7 +13,8 @@ from pghc.explore._model import python_text
 #: A shell command, or a function that opens its own connection.
 Operation = str | Callable[..., object]
 
-_WRITE = re.compile(r"(?i)\b(insert\s+into|delete\s+from|merge\s+into|update\s+\S+\s+set)\b")
+_UPDATE = r"update\s+(only\s+)?\S+\s+((as\s+)?\S+\s+)?set"  # the table may have an alias
+_WRITE = re.compile(rf"(?i)\b(insert\s+into|delete\s+from|merge\s+into|{_UPDATE})\b")
 
 
 @dataclass(frozen=True)

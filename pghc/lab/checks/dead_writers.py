@@ -182,7 +182,7 @@ def _result(running: Future[T], story: str) -> T:
 def _demand_idle(connections: Iterable[Connection], story: str) -> None:
     """The locks of an open transaction would block the check's own queries."""
     for connection in connections:
-        if connection.closed:
+        if connection.closed and not connection.broken:
             raise Wrong(f"{story} Your function has closed a connection. {KEEP_OPEN}")
         if connection.info.transaction_status in (TransactionStatus.INTRANS, TransactionStatus.INERROR):
             raise Wrong(f"{story} Your function has left a transaction open. End it before you return.")

@@ -142,6 +142,9 @@ class Accounts:
     def in_a_method(self, db):
         in_an_argument(db, PURGE)
 
+    def __call__(self, db):
+        in_an_argument(db, PURGE)
+
 
 UNSENT = {
     "list": in_a_list,
@@ -157,6 +160,7 @@ UNSENT = {
     "function of a partial": partial(in_a_global_variable),
     "decorator": decorated(in_a_global_variable),
     "method": Accounts().in_a_method,
+    "callable object": Accounts(),
 }
 
 
@@ -167,9 +171,17 @@ def test_a_delete_that_python_never_sends_is_found_in_any_string_of_the_function
     assert "accept [no delete: token for it]" in str(result)
 
 
+def test_an_update_with_an_alias_that_python_never_sends_is_found(explored):
+    def sign_in(db):
+        if signs_in_again(db):
+            db.execute("update token t set who = 'old'")
+
+    assert "accept [no update: token for it]" in str(explored({"it": sign_in}))
+
+
 def test_a_docstring_a_comment_and_a_value_are_no_writes(explored):
     def sign_in(db):
-        """Others delete from token."""
+        """Others delete from token at night."""
         db.execute("insert into note (who) values ('may not delete from token') -- don't delete from token")
 
     assert explored({"it": sign_in}).plan.anywhere == ("it",)
