@@ -15,6 +15,14 @@ from types import CodeType, FunctionType
 _CLOSING_QUOTE = re.compile(r"[^']*'(?=[\s,);:|])")
 
 
+def literals(function: object) -> list[str]:
+    """The string literals that stand directly in its body, without its docstring."""
+    code = getattr(function, "__code__", None)
+    if code is None:
+        return []
+    return [text for text in code.co_consts if isinstance(text, str) and text != function.__doc__]
+
+
 def strings(function: object) -> list[str]:
     """Its string literals, and the strings in its variables. The functions that it calls are not read."""
     found = []

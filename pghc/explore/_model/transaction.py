@@ -13,8 +13,9 @@ from pghc.explore._model import python_text
 #: A shell command, or a function that opens its own connection.
 Operation = str | Callable[..., object]
 
-_UPDATE = r"update\s+(only\s+)?\S+\s+((as\s+)?\S+\s+)?set"  # the table may have an alias
-_WRITE = re.compile(rf"(?i)\b(insert\s+into|delete\s+from|merge\s+into|{_UPDATE})\b")
+_WRITE = re.compile(r"(?i)\b(insert\s+into|delete\s+from|merge\s+into|update\s+\S+\s+set)\b")
+#: With ONLY or an alias. A message such as "update was not set" matches, too.
+_LONG_UPDATE = re.compile(r"(?i)\bupdate\s+(only\s+)?\S+\s+(as\s+)?\S+\s+set\b")
 
 
 @dataclass(frozen=True)
@@ -32,9 +33,14 @@ class Transaction:
     client: int | None = None
 
     @property
+    def has_literal_write(self) -> bool:
+        """Whether the body of its function spells out a write. The run fails if such a function never writes."""
+        return any(map(_WRITE.search, python_text.literals(self.function)))
+
+    @property
     def writing_texts(self) -> list[str]:
-        """The SQL of the writes in its function, which an early return may skip."""
-        return [text for text in self.texts if _WRITE.search(text)]
+        """The strings that its function may send as writes. They can change the plan, but they fail no run."""
+        return [text for text in self.texts if _WRITE.search(text) or _LONG_UPDATE.search(text)]
 
     @property
     def texts(self) -> list[str]:

@@ -85,7 +85,7 @@ def _why_untested(behaviour: Behaviour) -> Sign | None:
         return Sign.SENDS_NO_SQL
     if transaction.operation and not behaviour.has_mattered:  # a client may end with code 0 after a refusal
         return Sign.NEVER_MATTERS
-    if not behaviour.writes and (behaviour.targets or (transaction.function and transaction.writing_texts)):
+    if not behaviour.writes and (behaviour.targets or transaction.has_literal_write):
         return Sign.NEVER_WRITES
     if not has_answered and not any(net(effect.changes) for effect in effects):
         return Sign.WRITES_SAME_VALUES

@@ -221,3 +221,40 @@ def test_the_update_of_a_cascade_does_not_pass_for_a_delete(explored):
 def test_a_write_that_has_run_is_no_reason_for_doubt(explored, body):
     plan = explored({"it": body}).plan
     assert (plan.anywhere, plan.reasons) == (("it",), ())
+
+
+def count_tokens(db, purge):
+    if purge:
+        db.execute("delete from token")
+    return db.execute("select count(*) from token").fetchone()
+
+
+def count_or_reset(db):
+    """It does not delete from token."""
+    if db.execute("select from member").rowcount:
+        db.execute("update token t set who = 'old'")
+    return count_tokens(db, purge=False)
+
+
+READERS = {
+    "partial": partial(count_tokens, purge=False),
+    "global variable": lambda db, purge=False: db.execute(PURGE if purge else "select count(*) from token").rowcount,
+    "alias": count_or_reset,
+}
+
+
+@pytest.mark.parametrize("place", READERS)
+def test_a_reader_that_is_only_suspected_of_a_write_passes_but_does_not_run_anywhere(explored, place):
+    result = explored({"it": READERS[place], "note": insert("note")})
+    assert result, result
+    assert result.plan.anywhere == ("note",)
+
+
+def test_a_function_that_never_runs_the_write_in_its_own_body_fails_the_run(explored):
+    def sign_out(db):
+        if db.execute("select from member").rowcount:
+            db.execute("delete from token")
+        return "done"
+
+    result = explored({"it": sign_out, "note": insert("note")})
+    assert result.json()["warning_names"] == ["untested: it"]
