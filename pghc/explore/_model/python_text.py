@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType
+from typing import Any
 
 #: Python splits ``f"select '{n} days'; delete ..."`` at the value, so the second piece begins inside an SQL string.
 #: Any string whose first quote looks like a closing one is therefore also read from that quote on.
@@ -27,16 +28,17 @@ def strings(function: object) -> list[str]:
     """Its string literals, and the strings in its variables. The functions that it calls are not read."""
     found = []
     for value in _values(function):
-        text = value.decode(errors="replace") if isinstance(value, bytes) else value
-        if not isinstance(text, str):
+        # `isinstance` would evaluate a lazy object, such as Django's settings, and so run the user's code
+        if not issubclass(type(value), str | bytes):
             continue
+        text = value.decode(errors="replace") if isinstance(value, bytes) else value
         found.append(text)
         if quoted := _CLOSING_QUOTE.match(text):
             found.append(text[quoted.end() :])
     return found
 
 
-def _values(function: object) -> Iterator[object]:
+def _values(function: object) -> Iterator[Any]:
     """Looks through a `partial`, a bound method, a callable object, and a decorator that uses `functools.wraps`."""
     if isinstance(function, partial):
         yield from function.args
@@ -51,7 +53,8 @@ def _values(function: object) -> Iterator[object]:
         yield from _bound_to(function)
     elif callable(function) and isinstance(type(function).__call__, FunctionType):
         yield from _values(type(function).__call__)
-    if wrapped := getattr(function, "__wrapped__", None):
+    wrapped = getattr(function, "__wrapped__", function)
+    if wrapped is not function:
         yield from _values(wrapped)
 
 
@@ -62,7 +65,7 @@ def _in_code(constant: object, variables: dict[str, object]) -> Iterator[object]
             if instruction.opname == "LOAD_GLOBAL":
                 yield variables.get(instruction.argval)
         yield from _in_code(constant.co_consts, variables)
-    elif isinstance(constant, tuple):  # Python compiles a list of constants to a tuple
+    elif isinstance(constant, tuple | frozenset):  # Python compiles lists and sets of constants to these
         for item in constant:
             yield from _in_code(item, variables)
     else:
