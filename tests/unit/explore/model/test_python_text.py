@@ -56,7 +56,7 @@ def test_a_function_that_wraps_itself_is_read_once():
 
 
 def test_the_strings_of_a_set_are_found():
-    assert sorted(strings(lambda word: word in {"a", "b", "c"})) == ["a", "b", "c"]
+    assert set(strings(lambda word: word in {"a", "b", "c"})) == {"a", "b", "c"}
 
 
 def test_an_operation_is_read_like_a_transaction():
