@@ -14,11 +14,13 @@ import re
 import subprocess
 import sys
 import tempfile
-from base64 import b64decode
+from base64 import b64decode, b64encode
+from io import BytesIO
 from pathlib import Path
 
 import nbformat
 from nbclient import NotebookClient
+from PIL import Image
 
 ROOT = Path(__file__).resolve().parent.parent
 LESSONS = ROOT / "notebooks"
@@ -28,6 +30,8 @@ WIDTH = 100  # characters that JupyterLab shows of a line of code beside its fil
 PICTURES = {("05-kubernetes", "compare"): ROOT / "docs/pictures/fault-and-repair.png"}
 #: A line of kubectl's own log. A reader would take it for an error of the lesson.
 KUBECTL_LOG = re.compile(r"\b[EWI]\d{4} \d\d:\d\d:\d\d\.\d+ .*")
+#: A picture in base64, by the signature of its format.
+PNG = re.compile(r"iVBORw0KGgo[A-Za-z0-9+/]+=*")
 STRIP = ["nbstripout", "--keep-output", "--keep-id", "--keep-count", "--extra-keys",
          "metadata.language_info.version cell.metadata.execution"]  # fmt: skip
 
@@ -58,10 +62,25 @@ def store(notebook: nbformat.NotebookNode, path: Path) -> None:
             cell.outputs = [output for output in cell.outputs if output.get("data") != {}]  # a line of progress
             for output in cell.outputs:  # without its kernel a widget is dead, and its text is shown instead
                 output.get("data", {}).pop("application/vnd.jupyter.widget-view+json", None)
+                shrink_pictures(output.get("data", {}))
     notebook.metadata["language_info"] = {"name": "python"}
     notebook.metadata["pghc"] = {"outputs_of": fingerprint(notebook)}
     nbformat.write(notebook, path)
     subprocess.run([Path(sys.executable).parent / STRIP[0], *STRIP[1:], path], check=True)
+
+
+def shrink_pictures(forms: dict[str, str]) -> None:
+    """Reduce an output's pictures to a third of their bytes, because each figure is stored as HTML and as PNG."""
+    for form in forms.keys() & {"text/html", "image/png"}:
+        forms[form] = PNG.sub(lambda found: with_palette(found[0]), forms[form])
+
+
+def with_palette(png: str) -> str:
+    """The picture with 256 colours."""
+    picture, buffer = Image.open(BytesIO(b64decode(png))), BytesIO()
+    smaller = picture.convert("RGB").quantize(method=Image.Quantize.MAXCOVERAGE)  # other methods shift rare colours
+    smaller.save(buffer, "png", optimize=True, dpi=picture.info.get("dpi"))
+    return b64encode(buffer.getvalue()).decode()
 
 
 def faults(path: Path) -> list[str]:

@@ -116,14 +116,11 @@ def word_table() -> str:
 
 
 def prepare(path: Path) -> None:
-    """Give each figure of a notebook its description as alternative text, and keep only links within the site."""
+    """Fold the answers of a notebook, and keep only links within the site."""
     notebook, name = nbformat.read(path, as_version=4), path.relative_to(GATHERED)
     for cell in notebook.cells:
         if cell.cell_type == "markdown":
             cell.source = relink(re.sub(r"Compare your answers with .*", IN_YOUR_COPY, cell.source), name, name)
-        for output in cell.get("outputs", []):
-            if text := output.get("metadata", {}).get("image/png", {}).get("alt"):
-                cell.metadata["mystnb"] = {"image": {"alt": text}}
     notebook.cells = fold_answers(notebook.cells)
     nbformat.write(notebook, path)
 

@@ -139,6 +139,7 @@ def test_one_click_shows_a_figure_and_its_answer_and_code_stays_in_its_box(chrom
         expect(answer).to_be_hidden()
         page.get_by_text("Show the result").click()
         expect(figure).to_be_visible()
+        assert "question" in figure.get_attribute("alt")
         expect(answer).to_be_visible()
         expect(page.locator("#questions").get_by_role("link", name="your own copy")).to_be_visible()
         page.goto(f"{base}notebooks/2-deeper/06-many-masters.html")

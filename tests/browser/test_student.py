@@ -90,6 +90,7 @@ def test_a_student_predicts_answers_saves_and_reopens_lesson_01(chromium, cluste
         question.get_by_label("question").click()  # so the next Shift+Enter runs that cell again
         result = run(page, "guess_first.compare")
         expect(result).to_contain_text(re.compile("you predicted\\s*question\\s*it was\\s*answer"), timeout=WAIT_MS)
+        expect(result.get_by_role("img", name="question")).to_be_attached(timeout=WAIT_MS)
         expect(question.get_by_label("question")).to_be_checked()
         expect(page.get_by_text("no server is to blame").last).to_be_hidden()
 

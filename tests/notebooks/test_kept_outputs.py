@@ -84,11 +84,11 @@ def test_a_line_of_kubectls_own_log_is_refused_in_a_kept_output(tmp_path):
 
 
 @each_lesson
-def test_every_figure_has_a_text_alternative(path: Path) -> None:
+def test_every_figure_has_its_text_alternative_in_the_form_that_browsers_show(path: Path) -> None:
     for cell in cells_of(path):
         for output in cell.get("outputs", []):
             if "image/png" in output.get("data", {}):
-                assert output.metadata["image/png"]["alt"], cell.source
+                assert re.search(r'<img [^>]*alt="[^"]', output.data.get("text/html", "")), cell.source
 
 
 @each_lesson

@@ -36,16 +36,23 @@ class Plot(Figure):
         return self
 
     def _repr_mimebundle_(self, **_: Any) -> tuple[dict[str, str], dict[str, dict[str, str]]]:
-        return {"image/png": self._png(), "text/plain": self.alt}, {"image/png": {"alt": self.alt}}
+        # JupyterLab and nbconvert ignore the metadata's text, so browsers get HTML. A PDF needs the PNG.
+        png = self._png()
+        forms = {"text/html": _image_tag(png, self.alt), "image/png": png, "text/plain": self.alt}
+        return forms, {"image/png": {"alt": self.alt}}
 
     def html(self) -> str:
         """The figure as an image inside other output."""
-        return f'<img src="data:image/png;base64,{self._png()}" alt="{escape(self.alt)}" style="max-width: 100%">'
+        return _image_tag(self._png(), self.alt)
 
     def _png(self) -> str:
         buffer = BytesIO()
         self.savefig(buffer, format="png", dpi=100, metadata={"Software": None})
         return b64encode(buffer.getvalue()).decode()
+
+
+def _image_tag(png: str, alt: str) -> str:
+    return f'<img src="data:image/png;base64,{png}" alt="{escape(alt)}" style="max-width: 100%">'
 
 
 def bare(axes: Axes, *, left: bool = False) -> None:

@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 from matplotlib.colors import to_rgb
 from matplotlib.patches import Rectangle
 from matplotlib.text import Annotation, Text
+from nbconvert import HTMLExporter, LatexExporter
+from nbformat.v4 import new_code_cell, new_notebook, new_output
 
 from pghc.chain import Row, extend, link
 from pghc.cluster.topologies import load
@@ -259,6 +261,16 @@ def test_a_figure_shows_itself_with_its_text_alternative() -> None:
     data, metadata = plots.lag([0, 1], {"a": [0, 3]})._repr_mimebundle_()
     assert data["text/plain"].startswith("a fell 3 entries behind. ")
     assert metadata["image/png"]["alt"] == data["text/plain"]
+
+
+def test_an_exported_figure_has_its_text_in_html_and_its_picture_in_latex() -> None:
+    data, metadata = plots.Plot(1, 1).state("a < b", "Two lines.")._repr_mimebundle_()
+    notebook = new_notebook(cells=[new_code_cell(outputs=[new_output("display_data", data, metadata=metadata)])])
+    page, _ = HTMLExporter().from_notebook_node(notebook)
+    assert 'alt="a &lt; b. Two lines."' in page
+    latex, resources = LatexExporter().from_notebook_node(notebook)
+    [picture] = resources["outputs"]
+    assert picture in latex
 
 
 def test_colours_differ_in_lightness_or_marker_so_that_print_tells_them_apart() -> None:
