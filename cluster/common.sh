@@ -26,7 +26,7 @@ use_cluster() { # check the name, and set what the commands below need
 # Every command has a timeout. The user's own kubeconfig is neither read nor changed
 bounded() { timeout --foreground "$@"; }
 k() { bounded 180 kubectl --kubeconfig "$work/kubeconfig" --context "kind-$name" --request-timeout 60s "$@"; }
-nodes() { bounded 20 docker ps --all --filter "label=io.x-k8s.kind.cluster=$name" --format '{{.Names}}' "$@"; }
+nodes() { bounded 120 docker ps --all --filter "label=io.x-k8s.kind.cluster=$name" --format '{{.Names}}' "$@"; }
 
 # Interruptions. Long commands run in their own process group, so Ctrl-C reaches only this script, which then ends them
 jobs=() beginning=
@@ -34,9 +34,9 @@ exec {errors}>&2 # for traps: they may interrupt a command whose standard error 
 background() { # background COMMAND...: its process is ${jobs[-1]}
   beginning=yes; set -m; "$@" & jobs+=($!); set +m; beginning=
 }
-run() { # run COMMAND...: wait for it
+run() { background "$@"; wait_for_job; } # run COMMAND...: wait for it
+wait_for_job() { # the last one that was started
   local code=0
-  background "$@"
   wait "${jobs[-1]}" || code=$?
   unset 'jobs[-1]'
   return $code

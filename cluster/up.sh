@@ -2,6 +2,7 @@
 # Create a multi-region Kubernetes cluster with kind and start the lab on it, or repair the cluster that exists.
 . "$(dirname "$0")/common.sh"
 . "$here/kubectl.sh"
+. "$here/waiting.sh"
 
 usage() {
   cat <<'TEXT'
@@ -11,7 +12,7 @@ Usage: cluster/up.sh [options]
   --topology FILE     regions and delays, as in pghc/topology.toml
   --node-image IMAGE  kind's node image; default: the stock image, or one built here if no registry answers
   --name NAME         the cluster's name; default: PGHC_KIND, or else pghc-USER
-  --keep              do not remove a cluster that could not be completed
+  --keep              keep the nodes of a cluster that could not be completed
   --images            only fetch or build the images and programs; create no cluster
 TEXT
 }
@@ -31,6 +32,7 @@ while [ $# -gt 0 ]; do
   esac
 done
 use_cluster
+log=$PGHC_CACHE/kind-logs/$name.log # not in $work, which is removed with the cluster
 # 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names
 stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
 # The image of node-image/build.sh, and that of its older version, which compiled Kubernetes
@@ -57,6 +59,8 @@ explain() {
     if [ "$made" = new ] && [ ! "$keep" ]; then
       echo "Removing the unfinished cluster. To inspect it, run this again with --keep." >&2
       remove_cluster
+    elif [ "$made" = new ]; then
+      echo "The unfinished cluster is kept. To remove it: cluster/down.sh --name $name" >&2
     fi
   fi
   rm -f "$work/owner"
@@ -86,6 +90,8 @@ check() {
   need_docker
   "$root/scripts/venv.sh" lab # returns at once if .venv is complete; that of `make demo` is not
   own
+  claim "${log%/*}" PGHC_CACHE
+  touch "$log"
   rm -rf "${work:?}/tmp"
   # Docker may still create a node for a kind process that has already ended. Such a node has never run
   if making || [ "$(nodes --filter status=created)" ]; then
@@ -190,16 +196,12 @@ create() {
   get_programs "$node_image"
   build_images
   if ! exists && bounded 20 docker network inspect "$name" >/dev/null 2>&1; then touch "$work/borrowed-network"; fi
-  pghc config "$work/topology.json" --name "$name" > "$work/kind.yaml"
+  pghc config "$work/topology.json" --name "$name" | with_patient_kubeadm > "$work/kind.yaml"
   made=new
   step "creating the cluster $name: a control plane, and a node for each of ${names[*]}"
   echo > "$work/making"
-  run create_by_kind > "$work/kind.log" 2>&1 || {
-    grep -E '✗|ERROR|rror:' "$work/kind.log" | cut -c 1-300 >&2
-    fail "kind could not make the cluster; its whole log is $work/kind.log" "$(case $(cat "$work/kind.log") in
-      *already\ allocated* | *address\ already\ in\ use*) echo "Another program has just taken a port: run it again." ;;
-      *) echo "Its last lines are above. To inspect the unfinished cluster, run it again with --keep." ;; esac)"
-  }
+  background create_by_kind > "$log" 2>&1
+  wait_for_kind
   rm "$work/making" # every node has joined
   run load || exit 2
 }
@@ -208,7 +210,26 @@ create_by_kind() { # records its process first: if this script is killed, the ne
   trap - EXIT ERR
   echo "$BASHPID" > "$work/making"
   kill -0 $$ || exit 2
-  exec timeout 900 kind create cluster --name "$name" --config "$work/kind.yaml" --image "$node_image" --kubeconfig "$work/kubeconfig"
+  exec timeout $((limit + patience)) kind create cluster --name "$name" --config "$work/kind.yaml" --image "$node_image" \
+    --kubeconfig "$work/kubeconfig" ${keep:+--retain}
+}
+
+wait_for_kind() {
+  local remedy="Remove the cause that the log names, then run cluster/up.sh again."
+  begin_wait
+  while kill -0 "${jobs[-1]}" 2>/dev/null; do
+    watch_control_plane "kind has not finished the cluster"
+    sleep 0.5
+  done
+  if wait_for_job; then return; fi
+  echo > "$work/making" # kept nodes may stay for days, and another process may get kind's id
+  grep -E '✗|ERROR|rror:' "$log" | cut -c 1-300 >&2 || true
+  if grep -qE 'already allocated|address already in use' "$log"; then
+    remedy="Another program has just taken a port: run it again."
+  elif has_timed_out "$log"; then
+    remedy="A step timed out. If the machine is busy, close other programs. Then run cluster/up.sh again."
+  fi
+  fail "kind could not make the cluster; its whole log is $log" "$remedy"
 }
 
 begin() { # an existing cluster, whose nodes run or were stopped by a reboot, by docker or by a fault
@@ -226,32 +247,31 @@ begin() { # an existing cluster, whose nodes run or were stopped by a reboot, by
       "If a port is taken, end the program that uses it (ss -ltnp), or run cluster/down.sh and cluster/up.sh to get other ports."
   fi
   made=old
-  local deadline=$((SECONDS + 120))
+  begin_wait
   bounded 60 kind export kubeconfig --name "$name" --kubeconfig "$work/kubeconfig" >/dev/null 2>&1
   while :; do
     if k get --raw /readyz >/dev/null 2>&1; then return; fi
-    [ $SECONDS -lt $deadline ] || break
+    watch_control_plane "the control plane of $name does not answer"
     [ "$said" ] || step "waiting for the control plane"
     said=yes
     sleep 1
   done
-  fail "the control plane of $name does not answer after 2 minutes" "docker logs $name-control-plane says why; cluster/down.sh removes it."
 }
 
 build_images() {
   run timeout 3600 "$here/images/build.sh" > "$work/images" || true
   mapfile -t images < "$work/images"
   [ ${#images[@]} = 3 ] || fail "the images could not be built" "The reason is in the lines above."
+  start_clock
 }
 
 images_of() { # images_of NODE: tries again, because its container runtime may be busy or still starting
-  local n
-  for n in 1 2 3 4 5 6; do
-    if bounded 60 docker exec "$1" ctr --namespace k8s.io images list --quiet 2> "$work/ctr"; then return; fi
-    sleep "$n"
+  begin_wait
+  until bounded 60 docker exec "$1" ctr --namespace k8s.io images list --quiet 2> "$work/ctr"; do
+    expect_nodes
+    expect_progress "the container runtime of $1 does not answer ($(tail -n 1 "$work/ctr"))" silent
+    sleep 2
   done
-  cat "$work/ctr" >&2
-  fail "the container runtime of $1 does not answer" "See \`docker logs $1\`, then run cluster/up.sh again to continue."
 }
 
 load() { # load the images into the nodes that do not have them
@@ -259,7 +279,7 @@ load() { # load the images into the nodes that do not have them
   local workers missing=() node
   mapfile -t workers < <(nodes | grep -v control-plane | sort)
   for node in "${workers[@]}"; do
-    local there; there=$(images_of "$node")
+    local there; there=$(images_of "$node") || exit 2
     for image in "${images[@]}"; do
       if ! grep -qx "docker.io/$image" <<< "$there"; then missing+=("$node"); break; fi
     done
@@ -269,7 +289,7 @@ load() { # load the images into the nodes that do not have them
   [ ${#missing[@]} != 0 ] || return 0
   step "loading the images into ${#missing[@]} nodes"
   mkdir -p "$work/tmp"
-  bounded 900 docker save "${images[@]}" > "$work/tmp/images.tar" || fail "the images could not be saved in $work/tmp" "Check that the disk is not full."
+  bounded "$limit" docker save "${images[@]}" > "$work/tmp/images.tar" || fail "the images could not be saved under $PGHC_CACHE" "Check that the disk is not full."
   for node in "${missing[@]}"; do { load_into "$node" > "$work/tmp/$node.log" 2>&1 && touch "$work/tmp/$node.done"; } & done
   wait
   for node in "${missing[@]}"; do
@@ -282,7 +302,7 @@ load() { # load the images into the nodes that do not have them
 load_into() { # load_into NODE: as `kind load` does, which before kind 0.32 refuses the containerd of the stock image
   local snapshotter # a node chooses it at its start, to fit the engine's file system
   snapshotter=$(bounded 60 docker exec "$1" cat /etc/containerd/config.toml | sed -n 's/^ *snapshotter = "\(.*\)"$/\1/p') || return
-  bounded 900 docker exec --privileged --interactive "$1" \
+  bounded "$limit" docker exec --privileged --interactive "$1" \
     ctr --namespace k8s.io images import --all-platforms --digests --snapshotter "${snapshotter:-overlayfs}" - < "$work/tmp/images.tar"
 }
 
@@ -302,7 +322,16 @@ install() {
   fi
   rm -rf "${work:?}/manifests"
   pghc write "$work/topology.json" --images "${images[@]}" --manifests "$here/manifests" "$work/manifests"
-  run roll || exit 2
+  begin_wait
+  until run roll 2> "$work/roll-errors"; do # roll.sh continues where it stopped
+    cat "$work/roll-errors" >&2
+    # In an existing cluster, a second roll would go on to the next region although this one is not ready
+    if [ "$made" != new ] || ! has_timed_out "$work/roll-errors"; then exit 2; fi
+    expect_nodes
+    expect_progress "the manifests are not applied" "$(made_of 2>/dev/null || true)"
+    step "the control plane is busy: trying again"
+    sleep 1
+  done
 }
 roll() {
   trap - EXIT ERR
@@ -341,7 +370,8 @@ refuse_for_gone_pods() {
 }
 
 wait_for_pods() {
-  local wanted ready mesh count=${#names[@]} said='' quiet=$SECONDS deadline=$((SECONDS + 600))
+  local wanted ready mesh count=${#names[@]} said='' quiet=$SECONDS
+  begin_wait
   while :; do
     read -r ready wanted < <(k get statefulsets,deployments -A -l $label -o jsonpath='{range .items[*]}{.status.observedGeneration}{"="}{.metadata.generation} {.status.readyReplicas} {.spec.replicas} {.status.updatedReplicas}{"\n"}{end}' 2>/dev/null |
       awk '{ n = NF == 4 ? $2 : 0; want = NF == 4 ? $3 : $2; r += n < $4 ? n : $4; w += want } END { print r + 0, w + 0 }' || true) # on a busy machine, Kubernetes may not answer for a while
@@ -360,28 +390,29 @@ wait_for_pods() {
       if [ "$mesh" = "$count" ] && { servers; [ -s "$work/lacks" ]; } && [ $((ready + $(wc -l < "$work/lacks"))) -ge "$wanted" ]; then break; fi
       quiet=$SECONDS
     fi
-    [ $SECONDS -lt $deadline ] || fail "after $((SECONDS - start)) s not every server is ready" "Repair what is listed below, then run cluster/up.sh again to continue."
+    watch_pods "not every server is ready" "$ready $mesh"
     sleep 1
   done
 }
 
 # List the servers that do not answer. The file `lacks` names those without their data, with the remedy; `silent` names the others.
 servers() {
-  (cd "$root" && bounded 90 "$python" -m pghc.cluster.kubernetes.status "$name") > "$work/away" 2>/dev/null || echo 'silent the cluster' > "$work/away"
+  (cd "$root" && bounded 300 "$python" -m pghc.cluster.kubernetes.status "$name") > "$work/away" 2>/dev/null || echo 'silent the cluster' > "$work/away"
   sed -n 's/^lacks //p' "$work/away" > "$work/lacks"
   sed -n 's/^silent //p' "$work/away" > "$work/silent"
 }
 
 # Ask the servers themselves: after a node was down, the states in Kubernetes may be old
 wait_for_answers() {
-  local deadline=$((SECONDS + 300)) silent said=
+  local silent said=''
+  begin_wait
   while :; do
     servers
     [ -s "$work/silent" ] || return 0
     silent=$(cut -d : -f 1 "$work/silent" | awk '{ names = names (NR > 1 ? ", " : "") $0 } END { print (NR > 3 ? NR " servers and gateways" : names) }')
     [ "$silent" = "$said" ] || step "waiting for an answer of $silent"
     said=$silent
-    [ $SECONDS -lt $deadline ] || fail "Kubernetes reports these servers as ready, but they do not answer: $(cut -d : -f 1 "$work/silent" | paste -sd ' ' -)" "Run cluster/up.sh again to continue."
+    watch_pods "these servers do not answer: $(cut -d : -f 1 "$work/silent" | paste -sd ' ' -)" "$silent"
     sleep 1
   done
 }

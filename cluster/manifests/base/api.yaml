@@ -48,7 +48,7 @@ spec:
             path: /health/live
             port: http
           periodSeconds: 1
-          failureThreshold: 120
+          failureThreshold: 600
         # Alive: the process answers. A restart would not bring back a missing quorum or primary
         livenessProbe:
           httpGet:

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/component: setup
 spec:
   backoffLimit: 10
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 3600
   template:
     metadata:
       labels:

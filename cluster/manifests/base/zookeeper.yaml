@@ -48,7 +48,7 @@ spec:
           tcpSocket:
             port: client
           periodSeconds: 1
-          failureThreshold: 120
+          failureThreshold: 600
         # Alive: it answers, with or without a quorum. A restart would not bring back a quorum
         livenessProbe:
           exec:

@@ -42,7 +42,7 @@ spec:
             path: /health
             port: control
           periodSeconds: 1
-          failureThreshold: 60
+          failureThreshold: 600
         livenessProbe:
           httpGet:
             path: /health
