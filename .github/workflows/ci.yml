@@ -4,7 +4,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * 1" # weekly: the tests marked exhaustive, and `make test`, which a new Python may break
+    - cron: "17 3 * * 1" # weekly: the tests marked exhaustive, macOS, and `make test`, which a new Python may break
 permissions:
   contents: read
 concurrency:
@@ -31,6 +31,23 @@ jobs:
       - run: bash .ci/run ${{ github.event_name == 'schedule' && 'checks quick weekly' || 'checks quick rest' }}
         env:
           PYTHON: python${{ matrix.python }}
+  macos: # the README's commands without Docker
+    if: github.event_name == 'schedule'
+    runs-on: macos-15
+    timeout-minutes: 90
+    env:
+      PYTHON: python3.13
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests run released commits
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+          cache: pip
+          cache-dependency-path: requirements/*.txt
+      - run: make demo
+      - run: make test
   image: # the README's command, on both architectures. The job `kind` runs lessons in the image
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30

@@ -78,6 +78,13 @@ def test_the_workflow_runs_kind_in_a_job_of_its_own_and_keeps_its_logs():
     assert (upload["if"], upload["with"]["path"]) == ("failure()", run["env"]["PGHC_KIND_LOGS"])
 
 
+def test_the_workflow_runs_the_demo_and_the_tests_on_macos_weekly():
+    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["macos"]
+    assert job["runs-on"].startswith("macos-")
+    assert job["if"] == "github.event_name == 'schedule'"
+    assert [step["run"] for step in job["steps"] if "run" in step] == ["make demo", "make test"]
+
+
 def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_ins: Machine) -> None:
     assert stand_ins.run("../.ci/run", "rest", "best").returncode == 2
     assert not stand_ins.installs.exists()
