@@ -5,6 +5,9 @@ fail() { # fail WHAT REMEDY...
   [ $# -lt 2 ] || printf '  %s\n' "${@:2}" >&2
   exit 2
 }
+case $(uname -s) in MINGW* | MSYS* | CYGWIN*)
+  fail "PGHC does not run on Windows outside WSL2" "Run it in WSL2 (wsl --install), or with the two Docker commands of README.md." ;;
+esac
 if [ "${BASH_VERSINFO[0]}" -lt 5 ] || ! command -v timeout >/dev/null; then
   fail "bash 5 (this is $BASH_VERSION) and timeout are needed" "macOS: brew install bash coreutils"
 fi

@@ -1,5 +1,6 @@
 # Shared by up.sh, down.sh and status.sh, which source it.
 # shellcheck shell=bash disable=SC2034  # used where it is sourced
+kind_provider=${KIND_EXPERIMENTAL_PROVIDER:-} # surroundings.sh removes the variable
 . "$(dirname "${BASH_SOURCE[0]}")/surroundings.sh"
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -88,12 +89,35 @@ remove_cluster() { # its containers, volumes, network and files, as far as they 
   rm -rf "$work"
 }
 
+# kind ignores our network with Podman, and a snap cannot read the images' files in ~/.cache
+refuse_unfit_engine() {
+  local client podman="the kind cluster does not work with Podman"
+  local install="Docker Engine or Docker Desktop (https://docs.docker.com/get-docker/)"
+  local without="All lessons but 05 also run without kind: make lab"
+  [ "$kind_provider" != podman ] ||
+    fail "$podman, which KIND_EXPERIMENTAL_PROVIDER selects" "Unset that variable, and use $install." "$without"
+  if ! client=$(command -v docker); then
+    ! command -v podman >/dev/null || fail "Docker is not installed, and $podman" "Install $install." "$without"
+    return 0
+  fi
+  if [[ $(bounded 60 docker --version 2>&1 || true) == *[Pp]odman* || $(realpath "$client") == */podman ]]; then
+    fail "$podman, which $client runs" "Replace that command (the package podman-docker) with $install." "$without"
+  fi
+  if [[ $(bounded 60 docker version 2>&1 || true) == *[Pp]odman* ]]; then
+    fail "$podman, to which docker connects" "Use $install, and select it with DOCKER_HOST or \`docker context use\`." "$without"
+  fi
+  if [[ $client == */snap/bin/docker || $(realpath "$client") == */snap ||
+    $(bounded 60 docker info --format '{{.DockerRootDir}}' 2>/dev/null || true) == /var/snap/* ]]; then
+    fail "the kind cluster does not work with Docker as a snap" "Replace the snap with $install." "$without"
+  fi
+}
+
 need_docker() {
   command -v docker >/dev/null || fail "Docker is not installed" \
     "Laptop: install Docker Desktop or Docker Engine (https://docs.docker.com/get-docker/)." \
     "Debian, also without systemd: sudo cluster/node-image/engine.sh start"
   local why
-  why=$(timeout 20 docker info 2>&1 >/dev/null) && return
+  why=$(timeout 120 docker info 2>&1 >/dev/null) && return
   case $why in
     *ermission\ denied*) fail "Docker runs, but $(id -un) may not use it" "sudo usermod -aG docker $(id -un), then log in again." ;;
     *) fail "Docker is installed, but its engine does not answer" \

@@ -87,11 +87,12 @@ python=$root/.venv/bin/python
 pghc() { (cd "$root" && "$python" -m pghc.cluster.kubernetes.manifests "$@") || exit 2; }
 
 check() {
+  refuse_unfit_engine
   need_docker
   "$root/scripts/venv.sh" lab # returns at once if .venv is complete; that of `make demo` is not
   own
   claim "${log%/*}" PGHC_CACHE
-  touch "$log"
+  (umask 077; touch "$log") # the servers' logs are private
   rm -rf "${work:?}/tmp"
   # Docker may still create a node for a kind process that has already ended. Such a node has never run
   if making || [ "$(nodes --filter status=created)" ]; then

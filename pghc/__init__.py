@@ -113,6 +113,10 @@ else:  # hidden from mypy, which would otherwise accept every misspelt name
             return import_module(f"pghc.{name}")
         if name not in _MODULE_OF:
             raise AttributeError(f"module 'pghc' has no attribute {name!r}")
+        from pghc._host import _windows  # here, because pghc.core loads nothing of the lab
+
+        if _windows.is_windows() and _MODULE_OF[name].startswith(("pghc.lab", "pghc.compat.lessons")):
+            raise ImportError(_windows.REFUSAL)
         with import_module("pghc.lab._notebook.extras").needs_lab(f"pghc.{name}"):
             module = import_module(_MODULE_OF[name])
             return getattr(module, name) if hasattr(module, name) else import_module(f"{module.__name__}.{name}")

@@ -20,6 +20,8 @@ fetch_servers() {
     scripts/venv.sh servers || finish $?
 }
 
+case " $* " in *" --backend kind "*) cluster/check.sh || finish $? ;; esac
+
 modules=jgo,kazoo,msgspec,psutil,psycopg_pool,rattler,typer,uuid_utils
 [ "$group" = run ] || modules=$modules,anywidget,cloudpickle,fastapi,jupyterlab,matplotlib,networkx,pandas,uvicorn
 active=${VIRTUAL_ENV:-${CONDA_PREFIX:-}}

@@ -22,6 +22,12 @@ case $group in site | course | hub) venv=$PWD/.venv-$group ;; esac
 say() { printf '%s\n' "$*" >&2; }
 new_enough() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }
 
+case $(uname -s) in MINGW* | MSYS* | CYGWIN*)
+    say "PGHC does not run on Windows outside WSL2."
+    say "Run it in WSL2 (wsl --install), or with the two Docker commands of README.md."
+    exit 2 ;;
+esac
+
 # macOS comes with Python 3.9. Ubuntu 22.04 has 3.10, and its package python3.11 is only a release candidate
 miniforge=${HOME:-}/miniforge3
 say_how_to_get_python() {

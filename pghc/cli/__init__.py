@@ -6,11 +6,15 @@ import sys
 from importlib import import_module
 from typing import NoReturn
 
+from pghc._host import _windows
 from pghc.cli import encodings, interrupts
 
 
 def main() -> NoReturn:
     """Run the command line. The commands take a moment to import, so Ctrl-C is handled before that."""
+    if _windows.is_windows():
+        sys.stderr.write(f"error: {_windows.REFUSAL}\n")
+        sys.exit(2)
     interrupts.install()
     encodings.adapt()
     try:

@@ -162,6 +162,8 @@ def test_a_command_fetches_only_the_servers_that_it_needs(checkout: Path, argume
     python.parent.mkdir(parents=True)
     python.write_text('#!/bin/sh\necho "$*"\n')
     python.chmod(0o755)
+    (checkout / "cluster").mkdir()
+    (checkout / "cluster/check.sh").touch(0o755)
     command = ["sh", "scripts/pghc.sh", "lab", *arguments.split()]
     done = subprocess.run(command, cwd=checkout, env={"PATH": os.defpath}, capture_output=True, text=True, check=True)
     assert done.stdout == f"{fetches}-m pghc {arguments}\n"

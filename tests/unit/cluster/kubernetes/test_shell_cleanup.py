@@ -29,7 +29,8 @@ def test_a_kind_cluster_of_the_user_is_left_alone(
 ) -> None:
     asked = engine(machine, f"*network=*) {in_its_network} ;; ps*) echo {name}-control-plane ;;")
     refused(machine.run(*command.split(), "--name", name), "was not made by PGHC", "another name")
-    assert all(line.startswith(("docker info", "docker ps")) for line in asked.read_text().splitlines())
+    questions = ("docker info", "docker ps", "docker version", "docker --version")
+    assert all(line.startswith(questions) for line in asked.read_text().splitlines())
 
 
 @pytest.mark.parametrize("options", [(), ("--stop",)])
