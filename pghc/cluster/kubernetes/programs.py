@@ -21,6 +21,8 @@ from pghc.errors import ClusterError
 SCRIPTS = Path(__file__).parents[3] / "cluster"
 #: Seconds that a script has for its clean-up after a signal to end.
 ENDING = 60.0
+#: A script that keeps reporting steps may take this many times as long as a silent one.
+_EXTENSION = 3
 
 #: The environment variables that docker and kubectl get: where things are, and which engine to use.
 ENGINE = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_CERT_PATH", "DOCKER_TLS_VERIFY")
@@ -72,12 +74,13 @@ def output(
 def run_script(name: str, arguments: Sequence[str], seconds: float, progress: Progress) -> None:
     """Run a script of ``cluster/``, which has ended when this returns or raises. Its steps go to ``progress``.
 
+    The ``seconds`` begin again with each step, up to `_EXTENSION` times as many in all.
     Raises `ClusterError` with the script's own error message.
     """
     script = SCRIPTS / name
     if not script.exists():
         raise ClusterError(f"{script} is missing", "The kind backend needs the repository: clone it, `make kind`.")
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + seconds * _EXTENSION
     env = {key: value for key, value in os.environ.items() if key not in BEFORE_BASH}
     last = ""
     errors: list[str] = []
@@ -95,13 +98,13 @@ def run_script(name: str, arguments: Sequence[str], seconds: float, progress: Pr
     guard = Guard(["/bin/sh", "-c", 'kill -s TERM -- "-$0"', str(process.pid)])
     try:
         # The programs that a script calls print their result on standard output, and their steps on standard error
-        for line in _lines(process, deadline):
+        for line in _lines(process, seconds, deadline):
             if line.is_stderr:
                 errors.append(line.text)
             if step := line.text.strip():
                 last = step
                 progress(step)
-        process.wait(max(deadline - time.monotonic(), 1))
+        process.wait(min(seconds, max(deadline - time.monotonic(), 1)))
     except (TimeoutError, subprocess.TimeoutExpired):
         raise ClusterError(
             f"cluster/{name} did not end within {seconds:g} s{f'; its last step was: {last}' if last else ''}",
@@ -120,8 +123,8 @@ class _Line(NamedTuple):
     is_stderr: bool
 
 
-def _lines(process: subprocess.Popen[str], deadline: float) -> Iterator[_Line]:
-    """Each line of both outputs as it arrives. Raises `TimeoutError` at the deadline, if they have not ended."""
+def _lines(process: subprocess.Popen[str], silence: float, deadline: float) -> Iterator[_Line]:
+    """Each line of both outputs as it arrives. Raises `TimeoutError` at the deadline, or after a ``silence``."""
     arrived: Queue[_Line | None] = Queue()
 
     def read(stream: IO[str]) -> None:
@@ -136,7 +139,7 @@ def _lines(process: subprocess.Popen[str], deadline: float) -> Iterator[_Line]:
     open_streams = len(streams)
     while open_streams:
         try:
-            line = arrived.get(timeout=max(deadline - time.monotonic(), 0.01))
+            line = arrived.get(timeout=min(silence, max(deadline - time.monotonic(), 0.01)))
         except Empty:
             raise TimeoutError from None
         if line is None:
