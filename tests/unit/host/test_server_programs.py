@@ -145,7 +145,7 @@ def test_conda_forge_comes_before_the_packages(forge: CondaForge, packages: Path
 
 def test_without_conda_forge_the_error_names_the_packages(forge: CondaForge) -> None:
     forge.is_reachable = False
-    with pytest.raises(ClusterError, match=r"(?s)Postgres could not be fetched.*pghc\[servers\]"):
+    with pytest.raises(ClusterError, match=r"(?s)Postgres could not be fetched.*\.\[servers\]"):
         find_tools(print)
 
 
