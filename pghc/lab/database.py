@@ -37,7 +37,7 @@ from pghc.cluster._own_database.arrival import Arrival
 from pghc.cluster.connections import Connection
 from pghc.core import Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError, Unavailable
-from pghc.lab import tracing
+from pghc.lab import _first_arrival, tracing
 from pghc.lab._notebook import pod_notes
 from pghc.lab._shared_connections import close_between_statements
 from pghc.lab.writes import Message
@@ -83,6 +83,7 @@ class Database:
         self._clients: list[KazooClient] = []
         self._has_nodes = False  # whether ZooKeeper may have nodes of this database
         self._holds: Counter[Pair] = Counter()  # how many blocks hold each link
+        self._is_traced = False
         self._closed = False
         self.regions = backend.topology.names
         script = scripts.read(schema)
@@ -165,6 +166,10 @@ class Database:
         if arrived.held or any(arrived.stopped.values()):
             raise BadInput(f"the schema was not changed, because {arrived}", "Change it while all links work.")
         lifecycle.change(self._views(), self.name, script, _psql())
+        if self._is_traced:
+            with self._primaries() as primaries:
+                for connection in primaries.values():
+                    _first_arrival.watch_tables(connection)
 
     # Replication
 
@@ -205,9 +210,10 @@ class Database:
         with self._primaries() as primaries:
             for connection in primaries.values():
                 tracing.trace(connection, table)
+        self._is_traced = True
 
     def writes(self, table: str) -> list[Message]:
-        """When each row of a traced table was written, and when it arrived elsewhere. Call `settle` first."""
+        """When each row of a traced table was written, and when it first arrived elsewhere. Call `settle` before."""
         with self._primaries() as primaries:
             return tracing.writes(primaries, table)
 

@@ -1,7 +1,7 @@
 """When the rows of a table in a database of your own were written, and when they arrived in the other regions.
 
 Postgres gives a replicated row the commit time of its origin, so a trigger has to record when the row was inserted.
-The transaction that applies the row begins when it arrives, which is earlier if another trigger holds it back.
+A row arrives with the first attempt to apply its transaction. That is earlier if another trigger holds it back.
 """
 
 # ruff: noqa: S608 (the queries hold only our own SQL, and names that Postgres has quoted)
@@ -18,6 +18,7 @@ import psycopg
 from pghc.cluster import settings
 from pghc.cluster.connections import Connection, value
 from pghc.errors import BadInput
+from pghc.lab import _first_arrival
 from pghc.lab.writes import Message
 
 __all__ = ["trace", "writes"]
@@ -33,7 +34,7 @@ _INSTALL = """
     begin
         insert into pghc.arrival values (tg_relid, to_json(new), 1000 * extract(epoch from clock_timestamp()),
                                          current_setting('session_replication_role') = 'replica', tg_op,
-                                         1000 * extract(epoch from transaction_timestamp()));
+                                         pghc.first_arrival_ms());
         return null;
     end $$"""
 _TRIGGER = """
@@ -61,6 +62,9 @@ def trace(connection: Connection, table: str) -> None:
             connection.execute(_TRIGGER.format(each).encode())
         # A crash empties an unlogged table, so this row shows that the record is complete
         connection.execute("insert into pghc.arrival (relation, operation) values (%s::regclass, 'TRACE')", [name])
+        connection.execute("set local role none")
+        _first_arrival.install(connection)
+    _first_arrival.watch_tables(connection)
 
 
 def writes(primaries: Mapping[str, Connection], table: str) -> list[Message]:

@@ -31,7 +31,7 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
         run.draw_diagram(diagram)
         run.draw_table(table)
         diagram.set_title(f"{name}: {run.finding()}", loc="left", fontsize=11, color=RED if run.early else INK)
-        findings.append(f"{name}: {run.finding()}, in the order {' / '.join(each.label for each in run.delivered)}")
+        findings.append(f"{name}: {run.description()}")
     panels[-1][0].set_xlabel("later events are further right, not to scale", fontsize=8)
     keys = [*wait_keys(), (Line2D([], [], marker="o", color=RED, linestyle="none"), "delivered before its cause")]
     keys.append((Line2D([], [], color=GREY, linestyle=":"), "cause"))
@@ -60,6 +60,14 @@ class _Run:
         if missing := len(self._writes) - len(self.delivered):
             return f"{missing} of {len(self._writes)} writes are not delivered"
         return "each write is delivered after its causes" if self._writes else "nothing was written"
+
+    def description(self) -> str:
+        """The panel in words: its finding, the order of delivery, and what each held-back write has waited for."""
+        text = f"{self.finding()}, in the order {' / '.join(each.label for each in self.delivered)}"
+        for label, arrived in self._held.items():
+            awaited = next(each for each in self.delivered if each.seen[self._reader] > arrived)
+            text += f" (“{label}” arrives before “{awaited.label}” is delivered, and is held back)"
+        return text
 
     def draw_diagram(self, axes: Axes) -> None:
         for row in range(len(self._regions)):

@@ -31,5 +31,7 @@ def test_only_a_write_that_overtook_a_cause_is_a_fault(question, answer, finding
 
 @pytest.mark.parametrize(("arrived", "is_held"), [(500, True), (900.5, False)])
 def test_a_wait_is_drawn_only_if_it_was_measured(arrived, is_held):
-    diagram, _ = figure({"eu": 50, "ap": 900}, {"ap": 901}, {"ap": arrived}).axes
+    plot = figure({"eu": 50, "ap": 900}, {"ap": 901}, {"ap": arrived})
+    diagram, _ = plot.axes
+    assert ("“answer” arrives before “question” is delivered, and is held back" in plot.alt) is is_held
     assert any("held back" in text.get_text() for text in diagram.texts) is is_held

@@ -1,0 +1,80 @@
+"""Remembers when a replicated transaction first arrived, however often its subscription has to retry it.
+
+A failed attempt is rolled back with all rows that it has written, but not with its changes to sequences. A subscription
+applies one transaction at a time, so two sequences per subscription are enough. One has the subscription's position in
+its source's log, which a failed attempt does not advance. The other has the time of the first attempt at that position.
+"""
+
+from __future__ import annotations
+
+import logging
+
+import psycopg
+
+from pghc.cluster._own_database import lifecycle, schemas
+from pghc.cluster.connections import Connection, value
+
+_SEQUENCES = """
+    create unlogged sequence if not exists pghc.arrival_position_{0} minvalue 0;
+    create unlogged sequence if not exists pghc.arrival_time_{0}"""
+
+#: Only a superuser may read a subscription's position.
+_FUNCTIONS = """
+    create or replace function pghc.first_arrival_ms() returns float
+    language plpgsql security definer set search_path = '' as $$
+    declare
+        link text := (select subname from pg_stat_subscription where pid = pg_backend_pid());
+        kept_position regclass := to_regclass('pghc.' || quote_ident('arrival_position_' || link));
+        kept_time regclass := to_regclass('pghc.' || quote_ident('arrival_time_' || link));
+        microseconds bigint := 1e6 * extract(epoch from transaction_timestamp());
+        applied bigint;
+    begin
+        if kept_position is null then  -- none of our subscriptions runs this transaction
+            return microseconds / 1e3;
+        end if;
+        applied := coalesce(pg_replication_origin_session_progress(false) - '0/0', 0);
+        if pg_sequence_last_value(kept_position) is distinct from applied then
+            perform setval(kept_time, microseconds);
+            perform setval(kept_position, applied);
+        end if;
+        return pg_sequence_last_value(kept_time) / 1e3;
+    end $$;
+
+    create or replace function pghc.note_attempt() returns trigger language plpgsql as $$
+    begin
+        perform pghc.first_arrival_ms();
+        return case tg_op when 'DELETE' then old else new end;
+    end $$"""
+
+#: Triggers fire in the order of their names, and this one must fire before any that waits or fails.
+_TRIGGER = """
+    set local lock_timeout = '2s';
+    create or replace trigger "!note_attempt" before insert or update or delete on {0}
+        for each row execute function pghc.note_attempt();
+    alter table {0} enable replica trigger "!note_attempt" """
+_LACKS_TRIGGER = "select not exists (select from pg_trigger where tgrelid = %s::regclass and tgname = '!note_attempt')"
+
+_log = logging.getLogger(__name__)
+
+
+def install(connection: Connection) -> None:
+    """Create the SQL function ``pghc.first_arrival_ms()``. It needs a superuser's connection."""
+    for subscription in lifecycle.subscriptions(connection):
+        if subscription.startswith(lifecycle.subscription("")):  # and not one that the user has added
+            connection.execute(_SEQUENCES.format(subscription).encode())
+    connection.execute(_FUNCTIONS)
+
+
+def watch_tables(connection: Connection) -> None:
+    """Note the attempts in all tables, because any of them can hold a transaction back. Call `install` first."""
+    for table in value(connection, schemas.PUBLISHABLE):
+        if value(connection, _LACKS_TRIGGER, table):
+            try:
+                with connection.transaction():
+                    connection.execute(_TRIGGER.format(table).encode())
+            except psycopg.errors.LockNotAvailable:
+                _log.warning(
+                    "An open transaction has written %s. If that table holds a row back, its recorded arrival may be "
+                    "too late. End the transaction, and call trace again.",
+                    table,
+                )

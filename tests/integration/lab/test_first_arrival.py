@@ -1,0 +1,42 @@
+"""A row's arrival is its first arrival, however often replication retries."""
+
+import time
+
+from pghc import Lab
+from tests.helpers.waiting import until
+
+US, EU, AP = "us-east", "eu-west", "ap-south"
+
+#: Fails each replicated insert while the region has a table "closed".
+GATE = """
+    create table gate (id int primary key);
+    create function refuse() returns trigger language plpgsql as $$
+    begin
+        if to_regclass('public.closed') is not null then raise 'not yet'; end if;
+        return new;
+    end $$;
+    create trigger a_gate before insert on gate for each row execute function refuse();
+    alter table gate enable replica trigger a_gate"""
+
+
+def test_a_row_arrives_with_the_first_attempt_even_if_a_later_table_holds_it_back(cluster):
+    with Lab(cluster).database("create table comment (body text primary key)") as db:
+        db.trace("comment")
+        db.alter(GATE)
+        db[AP].execute("create table public.closed ()")
+        db[EU].execute("insert into gate values (1); insert into comment values ('held')")
+        until("replication has retried", lambda: (EU, AP) in db.settle().stopped, 60)
+        retried_ms = 1000 * time.time()
+        db[US].execute("insert into comment values ('other link')")
+        db[AP].execute("drop table closed")
+        db[EU].execute("insert into comment values ('next')")
+        until("all has arrived", db.settle)
+
+        held, *later = db.writes("comment")
+        assert held.seen[EU] < held.arrived[AP] < retried_ms - 300 < held.seen[AP]
+        for write in later:
+            assert retried_ms < write.arrived[AP] <= write.seen[AP]
+
+        db[EU].execute("delete from gate; update comment set body = 'changed' where body = 'next'")
+        assert db.settle().unseen == ()
+        assert repr(db.differences()) == "[]"
