@@ -37,7 +37,8 @@ POSTGRES_PROGRAMS = ("postgres", "initdb", "pg_basebackup")
 #: Without these, even `java -version` reserves more address space than `ulimit -v` may allow.
 SMALL_JAVA = ("-Xmx16m", "-XX:MaxMetaspaceSize=48m", "-XX:+UseSerialGC", "-XX:-UsePerfData")
 
-ANSWER_SECONDS = 30
+#: A program that is too slow counts as missing, and is then downloaded.
+ANSWER_SECONDS = 120
 
 
 def find_postgres(version: int, uid: int | None) -> Path | None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pghc._host.directories import cache
 from pghc.cli import advice, interrupts, terminal
-from pghc.cluster import Backend, replacing
+from pghc.cluster import Backend, Status, replacing
 from pghc.cluster.backends import open_backend
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
@@ -24,7 +24,8 @@ def up(topology: Path | None, durable: bool | None, backend: str, directory: Pat
     elif durable is False:
         raise BadInput(f"servers on the backend {cluster.name} always flush to disk", "Leave --no-durable out.")
     terminal.start(cluster)
-    return 2 if put_status(cluster, json) else 0
+    now = cluster._status_after_start() if isinstance(cluster, Embedded) else cluster.status()
+    return 2 if _put_status(now, json) else 0
 
 
 def down(cluster: Backend, purge: bool) -> None:
@@ -52,7 +53,10 @@ def down(cluster: Backend, purge: bool) -> None:
 
 def put_status(cluster: Backend, json: bool) -> int:
     """Print the cluster's state; the exit code is 0 if all is well, 1 if not, and 2 if nothing runs."""
-    now = cluster.status()
+    return _put_status(cluster.status(), json)
+
+
+def _put_status(now: Status, json: bool) -> int:
     if json:
         terminal.put_json(asdict(now) | {"healthy": now.healthy})
     elif now.running:

@@ -16,6 +16,7 @@ from pghc._host.processes import Children, together
 from pghc._host.server_programs import Tools
 from pghc.cluster import losses, settings
 from pghc.cluster._chain import bootstrap
+from pghc.cluster.local._patience import Stalled
 from pghc.cluster.local.deployment import PATIENCE_SECONDS, LocalDeployment
 from pghc.cluster.local.directory import Cluster
 from pghc.cluster.local.readiness import Readiness
@@ -95,12 +96,13 @@ class Creation:
         command = deployment.postgres_command(node.region, self._template)
         server = self._processes.start(replace(command, argv=[*command.argv, *NO_SPARE_WAL]), self._log)
         try:
-            await Readiness(deployment).wait_for_postgres(node, server, database="postgres")
+            await Readiness(deployment, _is_new=lambda: True).wait_for_postgres(node, server, database="postgres")
             async with deployment.connection(node, database="postgres") as connection:
                 password = self._cluster.credentials.password
                 await bootstrap.make_database(connection, password, self._cluster.replicator_password)
             async with deployment.connection(node) as connection:
                 await bootstrap.make_schema(connection)
+            await self._processes.stop([server], PATIENCE_SECONDS)  # the copies need a clean shutdown
         finally:
             await self._processes.stop([server])
 
@@ -111,7 +113,9 @@ class Creation:
     async def _on_primary(self, region: str, statements: Sequence[str]) -> None:
         node = self._cluster.topology.node(self._deployment.primaries[region])
         try:
-            async with self._deployment.connection(node) as connection, asyncio.timeout(PATIENCE_SECONDS):
-                await bootstrap.make(connection, statements)
-        except (psycopg.Error, TimeoutError) as error:
-            raise ClusterError(f"{node.name}: {str(error) or 'no answer'}", node=node.name) from error
+            async with self._deployment.connection(node) as connection:
+                await self._deployment._patience.wait(bootstrap.make(connection, statements), None)
+        except Stalled as stalled:
+            raise ClusterError(f"{node.name}: no answer {stalled}", node=node.name) from None
+        except psycopg.Error as error:
+            raise ClusterError(f"{node.name}: {error}", node=node.name) from error

@@ -18,12 +18,13 @@ from pathlib import Path
 
 from pghc._host.environments import environment, python_environment
 from pghc._host.free_ports import reserve
-from pghc._host.processes import Children, Command, Process, forget_shared_memory, runs_in
+from pghc._host.processes import Children, Command, Process, forget_shared_memory, kill, runs_in
 from pghc._host.remedies import remedy
 from pghc._host.server_programs import Tools
 from pghc.cluster import losses, settings
 from pghc.cluster._chain import bootstrap
 from pghc.cluster.local import places
+from pghc.cluster.local._patience import STALL_SECONDS, Patience, Stalled
 from pghc.cluster.local.directory import Cluster
 from pghc.cluster.local.ports import Ports, choose_ports
 from pghc.cluster.settings import SERVICES, ZooKeeperAddresses, first_service
@@ -36,8 +37,8 @@ __all__ = ["API_MODULE", "PATIENCE_SECONDS", "LocalDeployment", "nodes_to_run", 
 
 API_MODULE = "pghc.api"
 
-#: How long a server may take to start, and a short program to end.
-PATIENCE_SECONDS = 60.0
+#: How long a server or a short program may make no progress.
+PATIENCE_SECONDS = STALL_SECONDS
 
 
 def nodes_to_run(topology: Topology) -> list[Node]:
@@ -56,6 +57,7 @@ class LocalDeployment:
         self._tools = tools
         self._processes = processes
         self._logs = logs
+        self._patience = Patience()
         first = {region.name: region.primary for region in cluster.topology.regions}
         self.primaries: dict[str, str] = first | dict(cluster.primaries)
         self._ids = settings.zookeeper_ids(cluster.topology)
@@ -276,10 +278,13 @@ class LocalDeployment:
     async def run(self, argv: Sequence[str | Path], log: Path, what: str, variables: Mapping[str, str]) -> None:
         """Run a program to its end, as the servers' user. Raises `ClusterError`."""
         env = environment() | {"LC_ALL": "C"} | dict(variables)
+        process = self._processes.start(Command(argv, self.data, env, self._tools.uid), log)
         try:
-            process = await self._processes.run(Command(argv, self.data, env, self._tools.uid), log, PATIENCE_SECONDS)
-        except TimeoutError:
-            raise ClusterError(f"{what} did not end within {PATIENCE_SECONDS:g} s", "Is the disk very slow?") from None
+            await self._patience.wait(process.ended.wait(), process)
+        except Stalled as stalled:
+            raise ClusterError(f"{what} has not ended {stalled}", "Is the disk very slow?") from None
+        finally:
+            await kill(process)
         if process.exit_code:
             said = self.last_words(process)
             raise ClusterError(f"{what} failed; the end of its log:\n{tail(said)}", remedy(said))
@@ -298,7 +303,9 @@ class LocalDeployment:
         """A superuser's direct connection to a node."""
         here = {node.name: self.address(node.name, "postgres")}
         admin = View(node.region, self.topology, here, self._cluster.credentials).conninfo(node.name, admin=True)
-        async with await open_postgres_async(admin, dbname=database) as connection:
+        async with await open_postgres_async(
+            admin, dbname=database, connect_timeout=int(PATIENCE_SECONDS)
+        ) as connection:
             yield connection
 
 

@@ -17,6 +17,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar
 
+import psycopg
+
 from pghc import errors
 from pghc._host import directories, environments, processes, resource_limits
 from pghc._host.server_programs import find_tools
@@ -25,7 +27,7 @@ from pghc.cluster._chain import schema_drift
 from pghc.cluster._chain.mesh import is_forked
 from pghc.cluster.failover import restoring
 from pghc.cluster.failover._backend import Replacing
-from pghc.cluster.local import migration
+from pghc.cluster.local import _patience, migration
 from pghc.cluster.local.deployment import nodes_to_run
 from pghc.cluster.local.directory import Cluster, ClusterDirectory
 from pghc.cluster.local.launch import launch
@@ -128,7 +130,7 @@ class Embedded(Replacing):
                 self._owned[supervisor["key"]] = connection.dup()
             try:
                 if not new:
-                    self._repair(progress)
+                    self._repair_patiently(progress)
             finally:
                 if not running:
                     with suppress(ClusterError):
@@ -136,6 +138,26 @@ class Embedded(Replacing):
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
             self.news += migration.carry(older, views, find_tools(progress), progress)
+
+    def _repair_patiently(self, progress: Progress) -> None:
+        """Repair, and again if a server's answer comes too late only because the machine is overloaded."""
+        for _ in _patience.attempts():
+            try:
+                return self._repair(progress)
+            except (ClusterError, Unavailable) as error:
+                is_late = isinstance(error, Unavailable) or isinstance(error.__cause__, psycopg.OperationalError)
+                if not is_late or self._needs_up():
+                    raise
+                failure = error
+        raise failure
+
+    def _status_after_start(self) -> Status:
+        """As `status`, but on an overloaded machine it asks again while a running server does not answer in time."""
+        for _ in _patience.attempts():
+            status = self.status()
+            if not any(node.state == "unreachable" for node in status.nodes):
+                break
+        return status
 
     def _repair(self, progress: Progress) -> None:
         changed = self._changed_by_hand()
@@ -150,6 +172,10 @@ class Embedded(Replacing):
                 self._ask("replicas", START)
         else:
             self._ask("streams", START)
+
+    def _needs_up(self) -> bool:
+        """Whether a server that has its data is stopped or paused. Raises `NotRunning`."""
+        return any(node["state"] in ("stopped", "paused") and not node["lack"] for node in self._ask("nodes"))
 
     def _changed_by_hand(self) -> list[schema_drift.Changes]:
         lacking = self.lacking()
@@ -306,7 +332,7 @@ class Embedded(Replacing):
             self._check_space(cluster)
         self._files.make(cluster.data)
         self._files.save(cluster)
-        launch({"directory": str(self.directory), "tools": tools.to_json(), "ends_with": self._ends_with}, ANSWER)
+        launch({"directory": str(self.directory), "tools": tools.to_json(), "ends_with": self._ends_with}, START)
         for _ in polls(ANSWER, 0.05):
             if supervisor := self._files.supervisor():
                 return supervisor

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import suppress
 
 import psycopg
 
+from pghc._host.free_ports import is_free
 from pghc._host.processes import Process
 from pghc._host.remedies import remedy
 from pghc.cluster import settings
 from pghc.cluster._chain import bootstrap
-from pghc.cluster.local.deployment import PATIENCE_SECONDS, LocalDeployment, tail
+from pghc.cluster.local._patience import STALL_SECONDS, Stalled, is_overloaded, until
+from pghc.cluster.local.deployment import LocalDeployment, tail
 from pghc.cluster.local.ports import PortTakenError
 from pghc.cluster.probes import ask_api, ask_zookeeper
 from pghc.cluster.settings import first_service
@@ -21,8 +23,10 @@ from pghc.topology import Node
 
 __all__ = ["Readiness"]
 
-#: A running server hangs if it is silent for this long.
+#: A running server hangs if it is silent for this long, unless the machine is overloaded.
 SILENCE_SECONDS = 10.0
+#: For one question to a server that starts. A busy machine takes many seconds for a login.
+_QUESTION_SECONDS = 20.0
 
 MOVE_AWAY = (
     "If its data is damaged, move {} elsewhere: `pghc up` then starts the other servers, and `pghc status` names the "
@@ -31,13 +35,14 @@ MOVE_AWAY = (
 
 
 class Readiness:
-    def __init__(self, deployment: LocalDeployment) -> None:
+    def __init__(self, deployment: LocalDeployment, _is_new: Callable[[], bool] = lambda: False) -> None:
         self._deployment = deployment
+        self._is_new = _is_new
 
     async def answers(self, node: Node) -> bool:
         """Whether the server sends any answer within `SILENCE_SECONDS`, even that it is starting or has no quorum."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(SILENCE_SECONDS):
+            async with asyncio.timeout(STALL_SECONDS if is_overloaded() else SILENCE_SECONDS):
                 while not await self._says_anything(node):
                     await asyncio.sleep(0.2)
                 return True
@@ -63,7 +68,10 @@ class Readiness:
 
         async def answers() -> bool:
             try:
-                async with asyncio.timeout(5), self._deployment.connection(node, database) as connection:
+                async with (
+                    asyncio.timeout(_QUESTION_SECONDS),
+                    self._deployment.connection(node, database) as connection,
+                ):
                     await connection.execute("select 1")
             except (psycopg.Error, TimeoutError):
                 return False
@@ -76,7 +84,7 @@ class Readiness:
 
         async def answers() -> bool:
             with suppress(OSError, TimeoutError):
-                async with asyncio.timeout(2):
+                async with asyncio.timeout(_QUESTION_SECONDS):
                     answer = await ask_zookeeper(self._deployment.address(node.name, "client"), "srvr")
                     return "Mode: " in answer or (not quorum and bool(answer))
             return False
@@ -88,35 +96,56 @@ class Readiness:
 
         async def answers() -> bool:
             with suppress(OSError, ValueError, TimeoutError):
-                async with asyncio.timeout(2):
+                async with asyncio.timeout(_QUESTION_SECONDS):
                     return bool((await ask_api(self._deployment.address(node.name, "http"))).get("reads"))
             return False
 
         await self._wait(node, process, answers, "is not ready")
 
     async def _wait(self, node: Node, process: Process, answers: Callable[[], Awaitable[bool]], missing: str) -> None:
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + PATIENCE_SECONDS
-        pause = 0.02
-        while not await answers():
-            log = process.written() if process.running else self._deployment.last_words(process)
-            port = next((p for p in self._deployment.ports[node.name].values() if _says_taken(log, p)), None)
-            if port:
+        async def is_ready() -> bool:
+            if await answers():
+                return True
+            self._check_alive(node, process)
+            return False
+
+        port = self._deployment.address(node.name, first_service(node.role)).port
+        try:
+            await self._deployment._patience.wait(until(is_ready), process, listens=lambda: not is_free(port))
+        except Stalled as stalled:
+            raise ClusterError(
+                f"{node.name} {missing} {stalled}; the end of its log:\n{tail(process.written())}",
+                "Is a link cut, or another server down? `pghc status` shows it.",
+                node=node.name,
+            ) from None
+
+    async def _unless_one_dies(self, work: Awaitable[None], servers: Mapping[str, Process]) -> None:
+        """Wait for ``work``. Raises `ClusterError` as soon as one of the ``servers`` has ended. It may add some."""
+        task = asyncio.ensure_future(work)
+        try:
+            while not task.done():
+                for name, process in servers.items():
+                    if not process.running:
+                        self._check_alive(self._deployment.topology.node(name), process)
+                await asyncio.wait([task], timeout=0.5)
+        finally:
+            task.cancel()
+            await asyncio.wait([task])  # it ends the programs that it has started
+        task.result()
+
+    def _check_alive(self, node: Node, process: Process) -> None:
+        """Raise `ClusterError` if the server has ended, or did not get one of its ports."""
+        log = process.written() if process.running else self._deployment.last_words(process)
+        for port in self._deployment.ports[node.name].values():
+            if _says_taken(log, port):
                 raise PortTakenError(node, port)
-            if not process.running:
-                raise ClusterError(
-                    f"{node.name} did not start (exit code {process.exit_code}); the end of its log:\n{tail(log)}",
-                    remedy(log) or ("" if node.role == "api" else MOVE_AWAY.format(self._deployment.data / node.name)),
-                    node=node.name,
-                )
-            if loop.time() > deadline:
-                raise ClusterError(
-                    f"{node.name} {missing} after {PATIENCE_SECONDS:g} s; the end of its log:\n{tail(log)}",
-                    "Is a link cut, or another server down? `pghc status` shows it.",
-                    node=node.name,
-                )
-            await asyncio.sleep(pause)
-            pause = min(1.5 * pause, 0.08)  # each question slows down the starting servers
+        if not process.running:
+            has_data = node.role != "api" and not self._is_new()  # a failed first start deletes its data
+            raise ClusterError(
+                f"{node.name} did not start (exit code {process.exit_code}); the end of its log:\n{tail(log)}",
+                remedy(log) or (MOVE_AWAY.format(self._deployment.data / node.name) if has_data else ""),
+                node=node.name,
+            )
 
     async def wait_for_streams(self, region: str, running: Collection[str], *, between_regions: bool = True) -> None:
         """Wait until every running replica and every other running primary reads this region's primary."""
@@ -126,18 +155,22 @@ class Readiness:
         others = self._deployment.primaries.values() if between_regions else ()
         readers = {*self._deployment.topology.region(region).databases, *others} - {node.name}
         expected = len(readers & {*running})
+        streams = 0
+
+        async def all_read() -> bool:
+            nonlocal streams
+            streams = await bootstrap.streams(connection, replicas_only=not between_regions)
+            return streams >= expected
+
         async with self._deployment.connection(node) as connection:
-            deadline = asyncio.get_running_loop().time() + PATIENCE_SECONDS
-            while True:
-                if (streams := await bootstrap.streams(connection, replicas_only=not between_regions)) >= expected:
-                    return
-                if asyncio.get_running_loop().time() > deadline:
-                    raise ClusterError(
-                        f"{node.name}: {streams} of {expected} readers of its log came within {PATIENCE_SECONDS:g} s",
-                        "The servers' logs say why.",
-                        node=node.name,
-                    )
-                await asyncio.sleep(0.05)
+            try:
+                await self._deployment._patience.wait(until(all_read), None)
+            except Stalled as stalled:
+                raise ClusterError(
+                    f"{node.name}: only {streams} of {expected} readers of its log have come {stalled}",
+                    "The servers' logs say why.",
+                    node=node.name,
+                ) from None
 
 
 def _says_taken(log: str, port: int) -> bool:

@@ -22,7 +22,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
-from itertools import permutations, product
+from itertools import count, permutations, product
 from pathlib import Path
 from typing import IO, Any
 
@@ -37,6 +37,7 @@ from pghc._host.remedies import remedy
 from pghc._host.server_programs import Tools
 from pghc.cluster import State, losses
 from pghc.cluster.local import _jupyter, places
+from pghc.cluster.local._patience import LIMIT_SECONDS
 from pghc.cluster.local.creation import Creation
 from pghc.cluster.local.deployment import LocalDeployment
 from pghc.cluster.local.directory import BEAT_SECONDS, Cluster, ClusterDirectory, lock_within
@@ -55,6 +56,8 @@ ATTEMPTS = 3
 ORDERS_SECONDS = 15.0
 #: How long an earlier supervisor or its guard may take to end its servers.
 CLEARING_SECONDS = 25.0
+#: How often a client hears that its request is still in work.
+_REPORT_SECONDS = 45.0
 
 
 class Supervisor:
@@ -67,7 +70,7 @@ class Supervisor:
         self._servers: dict[str, Process] = {}
         self._deployment = LocalDeployment(cluster, tools, self._processes, files.logs)
         self._creation = Creation(self._deployment, cluster, tools, self._processes, files.logs)
-        self._readiness = Readiness(self._deployment)
+        self._readiness = Readiness(self._deployment, _is_new=lambda: not self._cluster.complete)
         self._wan: Wan | None = None
         self._key = secrets.token_urlsafe(32)
         self._port = 0
@@ -127,7 +130,7 @@ class Supervisor:
     async def _cold_start(self, say: Say) -> None:
         for attempt in range(1, ATTEMPTS + 1):
             try:
-                await self._try_cold_start(say)
+                await self._readiness._unless_one_dies(self._try_cold_start(say), self._servers)
             except PortTakenError:
                 await self._stop_servers()
                 if attempt == ATTEMPTS:
@@ -363,7 +366,7 @@ class Supervisor:
         if node not in self._deployment.nodes:
             raise BadInput(
                 f"{node.name} does not run, because the packages of the API were missing when the cluster started",
-                "Install them with `make all` or `pip install 'pghc[api]'`, then `pghc down` and `pghc up`.",
+                "Install them with `make all` or `pip install '.[api]'` in a clone, then `pghc down` and `pghc up`.",
             )
 
     def _server(self, node: str) -> Process:
@@ -437,9 +440,9 @@ class Supervisor:
             await self._readiness.wait_for_postgres(node, process)
 
     async def _wait_for_streams(self, *, between_regions: bool = True) -> None:
-        running = [node.name for node in self._deployment.nodes if self._runs(node)]
+        running = {name: process for name, process in self._servers.items() if process.running}
         wait = partial(self._readiness.wait_for_streams, running=running, between_regions=between_regions)
-        await together(map(wait, self._cluster.topology.names))
+        await self._readiness._unless_one_dies(together(map(wait, self._cluster.topology.names)), running)
 
     async def _stop_servers(self) -> None:
         topology = self._cluster.topology
@@ -504,6 +507,9 @@ class Supervisor:
         def send(**message: Any) -> None:
             writer.write(json.dumps(message).encode() + b"\n")
 
+        def say(text: str) -> None:
+            send(progress=text)
+
         # Cancelled at the end, if an owner's connection is still open.
         with suppress(OSError, ValueError, KeyError, TimeoutError, asyncio.CancelledError):
             async with asyncio.timeout(30):
@@ -512,7 +518,7 @@ class Supervisor:
                 return
             operation = self._operations[request.pop("op")]
             owner = request.pop("owner", False) and self._wan is None
-            work = asyncio.create_task(_outcome(operation(lambda text: send(progress=text), **request)))
+            work = asyncio.create_task(_outcome(_with_reports(operation(say, **request), say)))
             gone = asyncio.create_task(reader.read())  # ends when the client closes the connection
             if operation == self.up:
                 await self._attend(work, gone)
@@ -539,6 +545,27 @@ class Supervisor:
 
 def quiet(_: str) -> None:
     """Discard progress."""
+
+
+async def _with_reports(operation: Awaitable[Any], say: Say) -> Any:
+    """The operation's result. Reports keep its client waiting. Raises `ClusterError` at the overall limit."""
+
+    async def report() -> None:
+        for number in count(1):
+            await asyncio.sleep(_REPORT_SECONDS)
+            say(f"still waiting for the servers after {number * _REPORT_SECONDS:g} s")
+
+    reports = asyncio.create_task(report())
+    try:
+        async with asyncio.timeout(LIMIT_SECONDS) as limit:
+            return await operation
+    except TimeoutError:
+        if not limit.expired():
+            raise
+        what = f"the servers are not ready after {LIMIT_SECONDS:g} s, the limit for a slow machine"
+        raise ClusterError(what, "End other programs, and try again.") from None
+    finally:
+        reports.cancel()
 
 
 async def _outcome(operation: Awaitable[Any]) -> dict[str, Any]:

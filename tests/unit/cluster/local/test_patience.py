@@ -1,0 +1,91 @@
+"""A start waits while its processes make progress. The processes are real, and the limits are short."""
+
+import asyncio
+import os
+from unittest.mock import Mock
+
+import pytest
+
+from pghc._host.processes import Children, Command, kill
+from pghc.cluster.local import _patience, supervisor
+from pghc.cluster.local._patience import Patience, Stalled
+from pghc.cluster.local.embedded import Embedded
+from pghc.cluster.local.readiness import Readiness
+from pghc.cluster.topologies import load
+from pghc.errors import ClusterError, Unavailable
+
+LOGS = "while :; do echo waiting; sleep 0.1; done"
+COMPUTES = "(while :; do :; done); exit"
+HANGS = "exec sleep 60"
+
+
+@pytest.fixture(autouse=True)
+def short_limits(monkeypatch):
+    monkeypatch.setattr(_patience, "STALL_SECONDS", 1.0)
+    monkeypatch.setattr(_patience, "LIMIT_SECONDS", 2.5)
+
+
+def set_load(monkeypatch, per_core):
+    monkeypatch.setattr(os, "getloadavg", lambda: (per_core * os.cpu_count(), 0, 0))
+
+
+def start(script, directory):
+    return Children().start(Command(["/bin/sh", "-c", script], directory, {"PATH": os.defpath}), directory / "log")
+
+
+@pytest.mark.parametrize(
+    ("script", "listens", "load_per_core", "end"),
+    [
+        (LOGS, False, 0, "the limit"),
+        (COMPUTES, False, 0, "the limit"),
+        (HANGS, False, 50, "without progress"),
+        (LOGS, True, 0, "without progress"),
+        (LOGS, True, 50, "the limit"),
+    ],
+    ids=["it logs", "its child computes", "it hangs", "it waits for others", "it waits on a busy machine"],
+)
+def test_only_progress_extends_a_wait_up_to_the_limit(tmp_path, monkeypatch, script, listens, load_per_core, end):
+    set_load(monkeypatch, load_per_core)
+    if end == "without progress":
+        monkeypatch.setattr(_patience, "LIMIT_SECONDS", 15)
+
+    async def wait():
+        process = start(script, tmp_path)
+        try:
+            await Patience().wait(asyncio.Event().wait(), process, lambda: listens)
+        finally:
+            await kill(process)
+
+    with pytest.raises(Stalled, match=end):
+        asyncio.run(wait())
+
+
+def test_a_server_that_dies_ends_the_wait_for_any_other_and_no_deleted_data_is_named(tmp_path):
+    name = "us-east-zookeeper"
+    deployment = Mock(topology=load(), ports={name: {}}, last_words=lambda process: process.written())
+    readiness = Readiness(deployment, _is_new=lambda: True)
+
+    async def wait():
+        await readiness._unless_one_dies(asyncio.sleep(20), {name: start("echo broken; exit 3", tmp_path)})
+
+    with pytest.raises(ClusterError, match=rf"(?s){name} did not start \(exit code 3\).*broken$"):
+        asyncio.run(wait())
+
+
+def test_a_client_hears_of_a_long_start_until_the_limit(monkeypatch):
+    monkeypatch.setattr(supervisor, "_REPORT_SECONDS", 0.01)
+    monkeypatch.setattr(supervisor, "LIMIT_SECONDS", 0.5)
+    said = []
+    with pytest.raises(ClusterError, match="the limit for a slow machine"):
+        asyncio.run(supervisor._with_reports(asyncio.sleep(20), said.append))
+    assert "still waiting" in said[0]
+
+
+@pytest.mark.parametrize(("load_per_core", "one_is_dead", "attempts"), [(50, False, 3), (50, True, 1), (1, False, 1)])
+def test_a_late_answer_is_awaited_again_only_on_a_busy_machine(monkeypatch, load_per_core, one_is_dead, attempts):
+    set_load(monkeypatch, load_per_core)
+    monkeypatch.setattr(_patience, "polls", lambda *_: range(3))
+    backend = Mock(_needs_up=lambda: one_is_dead, _repair=Mock(side_effect=Unavailable("too late")))
+    with pytest.raises(Unavailable):
+        Embedded._repair_patiently(backend, print)
+    assert backend._repair.call_count == attempts
