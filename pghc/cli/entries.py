@@ -9,7 +9,7 @@ from uuid import UUID, uuid4
 
 from pghc.chain import Row
 from pghc.cli import advice, interrupts, terminal
-from pghc.cluster import Backend
+from pghc.cluster import Backend, _locks
 from pghc.errors import Indefinite, PghcError, Unavailable
 from pghc.plumbing.reader import Primary
 from pghc.plumbing.store import Store
@@ -86,7 +86,7 @@ def append(
 
 
 def tail(view: View, last: int, follow: bool, everything: bool, json: bool) -> None:
-    with Store(view) as store:
+    with _locks.explaining(view), Store(view) as store:
         for turn, rows in enumerate(_arrivals(store, last, prefix=not everything)):
             put_rows(rows, view, json, header=not turn)
             if not follow:
@@ -130,7 +130,7 @@ def put_rows(rows: Iterable[Row], view: View, json: bool, *, header: bool = True
 def verify(cluster: Backend, region: str | None, last: int | None, json: bool) -> int:
     names = cluster.topology.names
     each: dict[str, Verdict] = {}
-    with terminal.bar("verifying"):
+    with terminal.bar("verifying"), _locks.explaining(view_of(cluster, region)):
         if region:
             with Primary(view_of(cluster, region), timeout=60) as reader:
                 whole = audit(reader, last)

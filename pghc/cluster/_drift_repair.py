@@ -41,11 +41,13 @@ def check(views: Sequence[View], changes: Sequence[Changes]) -> None:
             with connected(view, changed.node) as connection, connection.transaction(force_rollback=True):
                 try:
                     connection.execute(_DROP.encode())
+                except psycopg.errors.LockNotAvailable:
+                    raise  # `connected` names the open transaction
                 except psycopg.DatabaseError as error:
                     why = " ".join(f"{error.diag.message_detail or error.diag.message_primary or error}".split())
                     raise ClusterError(
                         f"{changed}, and its tables cannot be made again: {why}; nothing was changed",
-                        "Drop the object or end the transaction that is in the way, then try again.",
+                        "Drop the object that is in the way, then try again.",
                         node=changed.node,
                     ) from error
 

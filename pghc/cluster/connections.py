@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any
 
 import psycopg
 from kazoo.exceptions import KazooException
 
+from pghc.cluster import _locks
 from pghc.errors import ClusterError, Unavailable
 from pghc.plumbing.connections import BoundedConnection, libpq_options, one_line
 from pghc.plumbing.zookeeper import LOST, Client, connect
@@ -68,12 +69,10 @@ def connected(view: View, node: str, **options: str) -> Iterator[Connection]:
     except psycopg.Error as error:
         failed = vars(error).get("node") or node
         if isinstance(error, psycopg.errors.LockNotAvailable):
-            what = f"{failed}: a statement waits for an open transaction{open_transactions(view, failed)}"
-            remedy = (
-                "Commit that transaction or roll it back, and try again. For a prepared one, call `lab.reset()`, "
-                "as a lesson's first cell does."
-            )
-            raise ClusterError(what, remedy, node=failed) from error
+            raise _locks.blocked(failed, _locks.ask(view, failed, _locks.LONG_OPEN)) from error
+        is_unanswered = "node" in vars(error) and error.sqlstate is None  # a statement, and not the login
+        if is_unanswered and (holders := _locks.ask(view, failed, _locks.WAITED_FOR)):
+            raise _locks.blocked(failed, holders) from error
         remedy = "See `pghc status`; `pghc up`, then the same again"
         if isinstance(error, OTHER_SCHEMA):
             remedy = "The lab's tables were changed by hand. A new chain restores them: `pghc begin`"
@@ -82,17 +81,8 @@ def connected(view: View, node: str, **options: str) -> Iterator[Connection]:
 
 def open_transactions(view: View, node: str) -> str:
     """A server's transactions that have been open or prepared for a while, in parentheses. Empty if none is known."""
-    query = """select string_agg(description, '; ') from (
-                   select format('process %s in %s, after %L', pid, datname, left(query, 60)) from pg_stat_activity
-                   where usename <> current_user and backend_type = 'client backend'
-                   and xact_start < now() - interval '2 s'
-                   union all
-                   select format('the prepared transaction %L in %s', gid, database) from pg_prepared_xacts
-                   where prepared < now() - interval '2 s'
-               ) transactions (description)"""
-    with suppress(ClusterError), connected(view, node) as connection:
-        return f" ({found})" if (found := value(connection, query)) else ""
-    return ""
+    found = _locks.ask(view, node, _locks.LONG_OPEN)
+    return f" ({found})" if found else ""
 
 
 def value(connection: Connection, query: str, *parameters: Any) -> Any:

@@ -79,12 +79,16 @@ async def _exchange(address: Address, question: bytes, most: int = -1) -> bytes:
 
 def _ask_postgres(node: Node, view: View, seconds: float) -> str:
     conninfo = view.conninfo(node.name) | {"connect_timeout": max(int(seconds), 2)}  # libpq takes 1 for 2
-    with open_postgres(conninfo, seconds=seconds, options=f"-c statement_timeout={seconds * 1000:.0f}") as connection:
+    limits = f"-c statement_timeout={seconds * 1000:.0f} -c lock_timeout={seconds * 250:.0f}"
+    with open_postgres(conninfo, seconds=seconds, options=limits) as connection:
         if node.role == "replica":
             row = connection.execute("select count(*) from pg_stat_wal_receiver where pid is not null").fetchone()
             return "reads its primary's log" if row and row[0] else "has lost its primary"
         row = connection.execute(_AT_WORK).fetchone()
-        changed = schema_drift.in_schema(connection)
+        try:
+            changed = schema_drift.in_schema(connection)
+        except psycopg.errors.LockNotAvailable:
+            return "an open transaction has locked the lab's tables"
         kept = connection.execute(_KEPT, (KEPT << 20,)).fetchall()
     detail = f"{row[0]} of {row[1]} subscriptions at work" if row else ""
     by_hand = [f"changed by hand: {schema_drift.summary(changed)}"] if changed else []

@@ -15,7 +15,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -25,7 +25,8 @@ from kazoo.client import KazooClient
 
 from pghc._sql.scripts import Source
 from pghc.chain import Row
-from pghc.cluster import Backend, CanPartition, CanReplace, default_directory, replacing
+from pghc.cluster import Backend, CanPartition, CanReplace, _locks, default_directory, replacing
+from pghc.cluster._chain import usage
 from pghc.cluster._chain.mesh import wait_for_mesh
 from pghc.cluster._own_database import lifecycle
 from pghc.cluster.backends import open_backend
@@ -34,7 +35,7 @@ from pghc.cluster.local import _jupyter
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import PghcError
 from pghc.faults.injection import Faults
-from pghc.lab import election, losses, timeline
+from pghc.lab import _resetting, election, losses, timeline
 from pghc.lab._notebook import pod_notes, progress_line
 from pghc.lab._notebook.extras import current_shell, needs_lab
 from pghc.lab._notebook.lab_faults import LabFaults
@@ -107,8 +108,9 @@ class Lab:
 
         It also rolls back the prepared transactions in all databases that the lab has made, whoever has them open.
         """
-        with progress_line.line("preparing the cluster: beginning an empty chain") as tell:
-            if isinstance(self.backend, Kind) and self.backend._needs_up():
+        asking_once = self.backend.access._asking_once() if isinstance(self.backend, Kind) else nullcontext()
+        with progress_line.line("preparing the cluster: beginning an empty chain") as tell, asking_once:
+            if isinstance(self.backend, Kind | Embedded) and self.backend._needs_up():
                 with progress_line.with_clock(tell, "preparing the cluster") as progress:
                     self.backend.up(progress)
             with suppress(PghcError):  # a primary is away: `begin_chain` replaces it, or says why it cannot
@@ -206,6 +208,7 @@ class Lab:
         node = self.view(where).primary() if where in self.regions else self.topology.node(where).name
         view = self.view(self.topology.node(node).region)
         with (
+            _locks.explaining(view),
             Reader(view, node, timeout=30, connections=1, admin=admin) as reader,
             reader.connection("your statement", writes=True) as connection,
         ):
@@ -281,7 +284,7 @@ class Lab:
 
         Raises `ClusterError`, `Unavailable`.
         """
-        for region in self.topology.regions:
+        for region in _resetting.regions_to_restore(self.backend):
             self.replacing.rebuild(region.name)
             if self.view(region.name).primary() != region.primary:
                 self.replacing.promote(region.name, region.primary)
@@ -303,17 +306,18 @@ class Lab:
 
         Lost servers are replaced, and each region's original primary becomes its primary again. Returns when the
         regions replicate, so that the next fault does not hit connections that are being opened. Raises `InUse` while a
-        run uses the chain.
+        run uses the chain. A chain that has never been used is kept.
         """
-        views = [self.view(name) for name in self.regions]
-        with Lease(views[0], "a chain that is begun in a notebook", fresh=True):
+        near_quorum = self.view(_resetting.best_connected(self.backend))
+        with Lease(near_quorum, "a chain that is begun in a notebook", fresh=True) as lease:
             if isinstance(self.backend, CanPartition):  # a kernel that was killed during a fault leaves it behind
                 self.backend.heal_links()
             if isinstance(self.backend, CanReplace):  # or during a loss
                 self.restore()
             views = [self.view(name) for name in self.regions]
-            chains.begin_chain(views)
-            wait_for_mesh(views)
+            if not usage.is_unused(views, lease.client):
+                chains.begin_chain(views)
+                wait_for_mesh(views)
 
     def settle(self) -> bool:
         """Wait until all regions have the same chain. Returns False if they stop changing and still differ."""
@@ -329,7 +333,7 @@ class Lab:
         view = self.view(region)
         ordering = writer_class(writer, "ordering").ordering
         lease = Lease(view, "an append in a notebook", ordering, fresh=False)
-        with lease, open_writer(writer, view) as chosen:
+        with lease, _locks.explaining(view), open_writer(writer, view) as chosen:
             return chosen.append(request_id or str(uuid4()))
 
     def appends(self, region: str, *writers: str) -> list[Row]:
@@ -341,7 +345,7 @@ class Lab:
         names = sorted(set(writers))
         orderings = sorted({writer_class(name, "ordering").ordering for name in writers})
         lease = Lease(self.view(region), "appends in a notebook", "+".join(orderings), fresh=False)
-        with lease, _opened(names, views) as opened:
+        with lease, _locks.explaining(views[0]), _opened(names, views) as opened:
             rows = [opened[name, region].append(str(uuid4())) for name in writers]
             self.settle()
         return rows
@@ -368,11 +372,12 @@ class Lab:
 
     def verify(self, region: str | None = None, last: int | None = None) -> Verdict:
         """The verdict on the current table of one region's primary, or on all regions compared. True only if valid."""
-        if region:
-            view = self.view(region)
-            with Primary(view, timeout=60) as reader:
-                return audit(reader, last)
-        return audit_regions({name: self.view(name) for name in self.regions}, last)[0]
+        view = self.view(region or self.topology.central)
+        with _locks.explaining(view):
+            if region:
+                with Primary(view, timeout=60) as reader:
+                    return audit(reader, last)
+            return audit_regions({name: self.view(name) for name in self.regions}, last)[0]
 
     @needs_lab("lab.events")
     def events(self, run: Run) -> pd.DataFrame:

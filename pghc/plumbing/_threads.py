@@ -1,13 +1,15 @@
-"""Runs a user's code in a thread, so that the caller can give up if it hangs."""
+"""Runs code in threads that the caller can give up, if the code hangs or Ctrl-C is pressed."""
 
 from __future__ import annotations
 
 import queue
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
+from functools import partial
 from typing import TypeVar
 
+Item = TypeVar("Item")
 Result = TypeVar("Result")
 
 
@@ -37,3 +39,13 @@ class Worker:
     def _serve(self) -> None:
         while work := self._work.get():
             work()
+
+
+def in_parallel(ask: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
+    """The answer for each item, each from its own thread. An error or Ctrl-C does not wait for the other threads."""
+    answers = []
+    for item in items:
+        worker = Worker("question")
+        answers.append(worker.submit(partial(ask, item)))
+        worker.close()
+    return [answer.result() for answer in answers]

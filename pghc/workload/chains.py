@@ -12,10 +12,11 @@ from typing import NamedTuple
 from psycopg import ProgrammingError
 
 from pghc.chain import Row
-from pghc.cluster import _drift_repair
-from pghc.cluster._chain import schema_drift
+from pghc.cluster import _drift_repair, _locks
+from pghc.cluster._chain import schema_drift, usage
 from pghc.cluster._chain.mesh import _disagree, reset, subscriber
 from pghc.errors import Indefinite, PghcError, Unavailable
+from pghc.plumbing._threads import in_parallel
 from pghc.plumbing.mutex import Mutex
 from pghc.plumbing.reader import Primary
 from pghc.plumbing.sequencer import Sequencer
@@ -34,15 +35,14 @@ def begin_chain(views: Sequence[View], ordering: str | None = None) -> None:
     that a user has made by hand to the lab's tables and their replication are undone.
     """
     central = next((view for view in views if view.region == view.topology.central), views[0])  # nearest to a quorum
-    for view in views:  # wait for lost primaries before taking the lock, because their replacement needs it
-        _look(view)
+    _look_at_all(views, 20)  # wait for lost primaries before taking the lock, because their replacement needs it
     with (
         Mutex(central, "begin") as mutex,
         mutex.hold(30),
         Sequencer(central) as sequencer,
         ThreadPoolExecutor(1) as pool,  # an interrupt waits until all regions have begun
     ):
-        now, positions = zip(*(_look(view, 5) for view in views), strict=True)  # a primary may have been replaced
+        now, positions = zip(*_look_at_all(views, 5), strict=True)  # a primary may have been replaced
         changed = schema_drift.find(now)
         _drift_repair.check(now, changed)
         pool.submit(_begin, now, ordering, max(positions), sequencer, changed).result()
@@ -71,16 +71,24 @@ def _begin(
     except PghcError as error:  # even if this step certainly failed, the chain has begun in the log
         raise Indefinite(
             f"the chain has begun in the log, but not in every region: {error.what}",
-            "Run `pghc up` to begin it there, then try again",
+            error.remedy if isinstance(error, _locks.Blocked) else "Run `pghc up` to begin it there, then try again",
             node=error.node,
         ) from error
 
 
+def _look_at_all(views: Sequence[View], timeout: float) -> list[tuple[View, int]]:
+    return in_parallel(lambda view: _look(view, timeout), views)
+
+
 def _look(view: View, timeout: float = 20) -> tuple[View, int]:
-    """The view with the current primary, and the log position that this primary has settled."""
-    with Primary(view, timeout=timeout, connections=1) as primary:
+    """The view with the current primary, and the log position that this primary has settled.
+
+    Raises `ClusterError` if an open transaction would keep the primary from beginning a chain.
+    """
+    with Primary(view, timeout=timeout, connections=1, admin=True) as primary:
         position = 0
         with primary.connection("read the cursor") as connection, suppress(ProgrammingError):  # changed by hand
+            usage.wait_for_transactions(primary.node, connection)
             [position] = connection.execute("select position::bigint from pghc.cursor").fetchone() or [0]
         return replace(view, primaries={**view.primaries, view.region: primary.node}), position
 

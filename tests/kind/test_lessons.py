@@ -2,11 +2,15 @@
 
 import json
 import re
+import time
+from unittest.mock import patch
 
 import pytest
 from testbook import testbook
 
+from pghc import Lab
 from tests.helpers.lessons_run import Lesson, path_of
+from tests.helpers.waiting import eventually
 
 LESSON = "05-kubernetes"
 REGIONS = ("us-east", "eu-west", "ap-south")
@@ -63,6 +67,10 @@ def test_the_student_sees_the_numbers_the_wait_and_the_delivery(shown):
 def test_the_figure_shows_the_fault_beside_its_repair(shown):
     assert "Plain replication: “On our roof.” is delivered before its cause" in shown.shows("compare")
     assert "Total-order broadcast: each write is delivered after its causes" in shown.shows("compare")
+    plain, ordered = shown.shows("compare").split("Total-order broadcast:")
+    assert "held back" not in plain
+    assert "“On our roof.” arrives before “Seen my cat?” is delivered, and is held back" in ordered
+    assert shown.value("ordered_writes[1].arrived['ap-south'] + 9000 < ordered_writes[0].arrived['ap-south']")
     assert shown.has_figure("compare")
 
 
@@ -128,6 +136,28 @@ def test_the_first_cell_ends_a_maintenance_even_if_all_servers_answer(shown, run
     running_kind.kubectl("cordon", "-l", "topology.kubernetes.io/region=ap-south")
     shown.rerun("setup")
     assert "SchedulingDisabled" not in shown.rerun("nodes")
+
+
+def test_a_reset_of_a_healthy_cluster_asks_kubernetes_once(running_kind):
+    lab = Lab(running_kind)
+    lab.reset()
+
+    def asks_once():  # a pod of the previous test may not be Ready yet
+        with patch.object(running_kind.access, "kubectl", wraps=running_kind.access.kubectl) as kubectl:
+            lab.reset()
+        return kubectl.call_count == 1
+
+    assert eventually(asks_once)
+
+
+@pytest.mark.exhaustive(reason="each run has the figure without a pause, after replication has retried")
+@pytest.mark.parametrize("seconds", [3, 11, 30])
+def test_the_figure_is_the_same_after_a_pause(shown, seconds):
+    for step in ("ordered-away", "ordered-talk", "wait"):
+        shown.rerun(step)
+    time.sleep(seconds)
+    shown.rerun("compare")
+    test_the_figure_shows_the_fault_beside_its_repair(shown)
 
 
 @pytest.mark.exhaustive

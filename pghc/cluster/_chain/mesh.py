@@ -12,6 +12,7 @@ import psycopg
 from psycopg import sql
 from psycopg.rows import TupleRow
 
+from pghc.cluster import _locks
 from pghc.errors import ClusterError, PghcError
 from pghc.plumbing._lifetime import polls
 from pghc.plumbing.arguments import remaining
@@ -21,6 +22,10 @@ from pghc.topology import View
 #: The subscriptions of the current database. Postgres lists those of all databases, also of a user's own.
 SUBSCRIPTIONS = """(select s.oid, subname, subenabled, subslotname from pg_subscription s
                     join pg_database d on d.oid = subdbid where datname = current_database())"""
+
+#: How many other regions read this primary's chain now.
+_STREAMS = """select count(*) from pg_stat_replication r join pg_replication_slots s on s.active_pid = r.pid
+              where s.database = current_database() and r.state = 'streaming'"""
 
 #: One statement, so that a process that was paused before it does not disable the subscriptions of a later chain.
 _DISABLE = f"""do $$ declare name text; begin
@@ -70,9 +75,10 @@ def reset(views: Sequence[View], position: int, *, timeout: float = 20.0) -> Non
             if failure:
                 raise failure
         except PghcError as error:
-            raise ClusterError(
-                f"the chain was not begun in every region: {error.what}", "`pghc up` begins it there; then try again"
-            ) from error
+            what = f"the chain was not begun in every region: {error.what}"
+            if isinstance(error, _locks.Blocked):
+                raise _locks.Blocked(what, error.remedy, node=error.node) from error
+            raise ClusterError(what, "`pghc up` begins it there; then try again") from error
 
 
 def _stop(stores: Sequence[Primary], position: int, timeout: float) -> None:
@@ -106,6 +112,8 @@ def _begin(stores: Sequence[Primary], position: int, timeout: float) -> tuple[di
             begun[store.region] = row[0]
         except PghcError as error:
             failure = error
+            if isinstance(error.__cause__, psycopg.errors.LockNotAvailable):
+                failure = _locks.blocked(store.node, _locks.ask(store.view, store.node, _locks.ON_THE_CHAIN))
     return begun, failure
 
 
@@ -142,12 +150,10 @@ def wait_for_mesh(views: Sequence[View], *, timeout: float = 20.0) -> None:
     ``views``: the view of each region. Raises `ClusterError`, `Unavailable`.
     """
     deadline = time.monotonic() + timeout
-    query = "select count(*) from pg_stat_replication r join pg_replication_slots s on s.active_pid = r.pid \
-             where s.database = current_database() and r.state = 'streaming'"
     for view in views:
         with Primary(view, admin=True, timeout=timeout, connections=1) as store:
             for _ in polls(remaining(deadline)):
-                if (streams := store.rows(query, what="watch replication")[0][0]) >= len(views) - 1:
+                if (streams := store.rows(_STREAMS, what="watch replication")[0][0]) >= len(views) - 1:
                     break
             else:
                 what = f"{store.node}: {streams} of {len(views) - 1} regions read it again within {timeout:g} s"

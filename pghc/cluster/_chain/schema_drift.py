@@ -191,15 +191,20 @@ def _find(view: View) -> Changes:
         Reader(view, view.primary(), admin=True, timeout=20, connections=1) as primary,
         primary.connection("look at its schema") as connection,
     ):
-        sound = {name for (name,) in connection.execute(_SOUND_SUBSCRIPTIONS)}
-        readers = {subscriber(name) for (name,) in connection.execute(_SLOTS)}
-        others = [name for name in view.topology.names if name != view.region]
-        return Changes(
-            primary.node,
-            in_schema(connection) or _missing_rows(connection),
-            [name for name in map(subscription, others) if name not in sound],
-            [name for name in others if name not in readers],
-        )
+        return on_primary(view, connection)
+
+
+def on_primary(view: View, connection: Connection) -> Changes:
+    """The changes on the view's primary, to which ``connection`` leads a superuser."""
+    sound = {name for (name,) in connection.execute(_SOUND_SUBSCRIPTIONS)}
+    readers = {subscriber(name) for (name,) in connection.execute(_SLOTS)}
+    others = [name for name in view.topology.names if name != view.region]
+    return Changes(
+        view.primary(),
+        in_schema(connection) or _missing_rows(connection),
+        [name for name in map(subscription, others) if name not in sound],
+        [name for name in others if name not in readers],
+    )
 
 
 def in_schema(connection: Connection) -> list[str]:

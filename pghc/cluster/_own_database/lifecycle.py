@@ -232,7 +232,7 @@ def _create_in_turn(views: Sequence[View], name: str) -> None:
 
 def _replicate(views: Sequence[View], name: str) -> None:
     with ExitStack() as stack:
-        primaries = [(view, stack.enter_context(opened(view, name))) for view in views]
+        primaries = _in_parallel(lambda view: (view, stack.enter_context(opened(view, name))), views)
         connections = [connection for _, connection in primaries]
         tables = schemas.common(_in_parallel(_install, connections))
         _in_parallel(lambda primary: _publish(*primary, name, tables), primaries)

@@ -7,13 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import TypeVar
 
-from pghc.cluster import losses, settings
+from pghc.cluster import _locks, losses, settings
 from pghc.cluster._chain.mesh import SUBSCRIPTIONS
 from pghc.cluster.connections import connected, value, zookeeper
 from pghc.cluster.failover.copies import copy_replica, is_apart, take_part
-from pghc.cluster.failover.joining import attempt, begin, settle
+from pghc.cluster.failover.joining import begin, settle
 from pghc.cluster.failover.servers import Say, Servers
-from pghc.errors import ClusterError
+from pghc.errors import ClusterError, PghcError
 from pghc.plumbing import terms
 from pghc.plumbing._lifetime import polls
 from pghc.topology import Region, View
@@ -62,7 +62,7 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
             settle(servers, unsettled, say)
         elif len(here) == len(topology.names):
             names = sorted(topology.names, key=lambda name: name != topology.central)  # the first one asks ZooKeeper
-            attempt(begin, ([servers.view(name) for name in names],), say)
+            _finish_beginning([servers.view(name) for name in names], say)
 
         def to_copy(view: View, primary: str) -> list[str]:
             lineage = _lineage(view, primary)
@@ -80,6 +80,15 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
         for name, replicas in ask(to_copy).items():
             for replica in replicas:
                 copy_replica(servers, replica, name, say)
+
+
+def _finish_beginning(views: list[View], say: Say) -> None:
+    try:
+        begin(views)
+    except _locks.Blocked:
+        raise  # another `pghc up` would not help
+    except PghcError as error:
+        say(f"left for the next `pghc up`: {error.what}")
 
 
 def rejoin(servers: Servers, say: Say = lambda _: None) -> None:

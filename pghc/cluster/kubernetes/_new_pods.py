@@ -52,7 +52,7 @@ class NewPods:
 
     def _wait_for(self, server: Node, pods: list[Json]) -> bool:
         """Wait for the ports of the server's pod, if that is Ready. False if its pod is yet to come."""
-        pod = _pod_of(server, pods)
+        pod = pod_of(server, pods)
         if pod is None:
             return False
         if pod["metadata"]["uid"] in self._routed:
@@ -86,7 +86,7 @@ class NewPods:
         return all(link["state"] == "open" and link["delay_ms"] <= link["nominal_ms"] for link in between)
 
 
-def _pod_of(server: Node, pods: list[Json]) -> Json | None:
+def pod_of(server: Node, pods: list[Json]) -> Json | None:
     """The server's pod, unless that is being deleted."""
     for pod in pods:
         about = pod["metadata"]

@@ -12,9 +12,9 @@ import re
 import subprocess
 import time
 from base64 import b64decode
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
@@ -44,6 +44,8 @@ PAUSED = "pghc/paused"
 ANSWER = 30.0
 #: Seconds for which the known primaries are used without asking again: another process may promote one.
 FRESH = 2.0
+#: Seconds for which `Access._asking_once` keeps its answer at most.
+_KEPT_SECONDS = 8.0
 
 #: Prints for each volume of a machine its name and content (data, and a replica's mark), and the uid of each pod in
 #: which a fault keeps a server down.
@@ -75,6 +77,8 @@ class Access:
         self.wanted = wanted
         self._known: Known | None = None
         self._states: tuple[float, dict[str, dict[str, str]]] = (-FRESH, {})
+        self._kept: dict[str, list[Json]] = {}  # by kind
+        self._kept_until = 0.0
 
     # Facts that do not change while the cluster exists
 
@@ -87,6 +91,7 @@ class Access:
     def forget(self) -> None:
         """After the cluster was made, changed or removed."""
         self._known, self._states = None, (-FRESH, {})
+        self._kept_until = 0.0
 
     def _learn(self, seconds: float) -> Known:
         with ThreadPoolExecutor(1) as pool:  # both at once: `status` has no time for one after the other
@@ -167,9 +172,29 @@ class Access:
 
     def get(self, kind: str, seconds: float = ANSWER) -> list[Json]:
         """All objects of a kind that belong to the lab; of Kubernetes nodes, all. Raises `NotRunning`."""
-        selector = [] if kind == "nodes" else ["--selector", SELECTOR]
+        if kind in self._kept and time.monotonic() < self._kept_until:
+            return self._kept[kind]
+        return self._list(kind, [] if kind == "nodes" else ["--selector", SELECTOR], seconds)
+
+    @contextmanager
+    def _asking_once(self) -> Iterator[None]:
+        """Ask for nodes, pods and ConfigMaps at once. In the block, `get` repeats that until kubectl runs again."""
+        kept: dict[str, list[Json]] = {"nodes": [], "pods": [], "configmaps": []}
+        with suppress(NotRunning):  # the block's own questions report that
+            self.facts()
+            for each in self._list(",".join(kept), [], ANSWER):
+                is_ours = PART_OF.items() <= each["metadata"].get("labels", {}).items()
+                if is_ours or each["kind"] == "Node":
+                    kept[f"{each['kind'].lower()}s"].append(each)
+            self._kept, self._kept_until = kept, time.monotonic() + _KEPT_SECONDS
         try:
-            text = self.kubectl("get", kind, "-A", *selector, "-o", "json", seconds=seconds)
+            yield
+        finally:
+            self._kept_until = 0.0
+
+    def _list(self, kinds: str, selector: Sequence[str], seconds: float) -> list[Json]:
+        try:
+            text = self.kubectl("get", kinds, "-A", *selector, "-o", "json", seconds=seconds)
             found: list[Json] = json.loads(text)["items"]
         except ClusterError as error:
             raise NotRunning(
@@ -231,6 +256,7 @@ class Access:
 
     def kubectl(self, *arguments: str, seconds: float = ANSWER) -> str:
         """The output of kubectl on this cluster, without any setting of the user. Raises `ClusterError`."""
+        self._kept_until = 0.0  # the command may change the cluster
         ours = ("--kubeconfig", str(self.files / "kubeconfig"), "--context", f"kind-{self.cluster}")
         return programs.output(["kubectl", *arguments], seconds, ours, self._environment())
 

@@ -22,7 +22,7 @@ from pghc.cluster.failover import restoring
 from pghc.cluster.failover._backend import Replacing
 from pghc.cluster.kubernetes import access as reading
 from pghc.cluster.kubernetes import programs, status
-from pghc.cluster.kubernetes._new_pods import NewPods
+from pghc.cluster.kubernetes._new_pods import NewPods, pod_of
 from pghc.cluster.kubernetes.access import ANSWER, PAUSED, SELECTOR, Access
 from pghc.cluster.kubernetes.gateways import writable
 from pghc.cluster.kubernetes.manifests import POD_NAME, STATE, VOLUMES, pod
@@ -302,10 +302,15 @@ class Kind(Replacing):
         self.kubectl("uncordon", self.access.machine(region))
 
     def _needs_up(self) -> bool:
-        """Whether a lesson would fail although all servers answer: no kubectl is chosen, or a node is cordoned."""
+        """Whether no kubectl is chosen, a node is cordoned, or a server that has its data is stopped or paused."""
         if not self.access._kubectl_link.exists():
             return True
-        return any(node.get("spec", {}).get("unschedulable") for node in self.access.get("nodes"))
+        if any(node.get("spec", {}).get("unschedulable") for node in self.access.get("nodes")):
+            return True
+        pods = self.access.get("pods")
+        if all(_serves(server, pods) for server in self.topology.nodes):
+            return False
+        return any(node.state in ("stopped", "paused") and not node.lack for node in self.status().nodes)
 
     def stop_node(self, region: str) -> None:
         """End the region's machine as a power cut would: no process gets a signal that it could handle."""
@@ -347,6 +352,12 @@ class Kind(Replacing):
         name = self.access.pod(server)["metadata"]["name"]
         change = f"{PAUSED}=true" if paused else f"{PAUSED}-"
         self.kubectl("annotate", "pod", name, "-n", server.region, "--overwrite", change)
+
+
+def _serves(server: Node, pods: list[reading.Json]) -> bool:
+    """Whether the server's pod is Ready, and not paused."""
+    found = pod_of(server, pods)
+    return found is not None and reading.is_ready(found) and reading.state(found) == "running"
 
 
 def _until(condition: Callable[[], bool], what: str, node: str, remedy: str = "") -> None:

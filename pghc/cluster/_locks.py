@@ -1,0 +1,76 @@
+"""Names the open transactions that a statement of the lab has waited for."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+import psycopg
+
+from pghc.errors import ClusterError, Indefinite, Unavailable
+from pghc.plumbing._direct import open_postgres
+from pghc.topology import View
+
+REMEDY = (
+    "Commit that transaction, roll it back or close its connection, and try again. For a prepared one, call "
+    "`lab.reset()`, as a lesson's first cell does."
+)
+
+#: The time for a question after a failure. The server may be paused.
+_QUESTION_SECONDS = 2
+
+#: Each open or prepared transaction. `pg_blocking_pids` gives a prepared one the pid 0. A transaction that waits for a
+#: lock is left out, because it is not the cause.
+_TRANSACTIONS = """
+    select string_agg(description, '; ') from (
+        select pid, datname, xact_start, format('process %s in %s, after %L', pid, datname, left(query, 60))
+        from pg_stat_activity
+        where backend_type = 'client backend' and xact_start is not null and wait_event_type is distinct from 'Lock'
+        union all
+        select 0, database, prepared, format('the prepared transaction %L in %s', gid, database) from pg_prepared_xacts
+    ) transactions (pid, database, began, description) where """
+
+#: Conditions for `describe`.
+LONG_OPEN = "began < now() - interval '2 s'"
+WAITED_FOR = "pid in (select unnest(pg_blocking_pids(pid)) from pg_stat_activity where wait_event_type = 'Lock')"
+ON_THE_CHAIN = """database = current_database() and pid in (
+    select coalesce(pid, 0) from pg_locks join pg_class c on c.oid = relation
+    where granted and (c.oid = to_regclass('public.chain') or relnamespace = to_regnamespace('pghc')))"""
+
+
+class Blocked(ClusterError):
+    """An open transaction holds a lock that the lab needs."""
+
+
+def describe(connection: psycopg.Connection[Any], condition: str) -> str:
+    """The process and last statement of each transaction that meets the SQL ``condition``. It needs a superuser."""
+    [(found,)] = connection.execute((_TRANSACTIONS + condition).encode())
+    return str(found or "")
+
+
+def ask(view: View, node: str, condition: str) -> str:
+    """As `describe`, on a connection of its own. Empty if the server does not answer."""
+    conninfo = view.conninfo(node, admin=True) | {"connect_timeout": _QUESTION_SECONDS}
+    with suppress(psycopg.Error), open_postgres(conninfo, seconds=_QUESTION_SECONDS) as connection:
+        return describe(connection, condition)
+    return ""
+
+
+def blocked(node: str, transactions: str) -> Blocked:
+    """The error for a statement on ``node`` that has waited too long for these ``transactions``."""
+    named = f" ({transactions})" if transactions else ""
+    return Blocked(f"{node}: a statement waits for an open transaction{named}", REMEDY, node=node)
+
+
+@contextmanager
+def explaining(view: View) -> Iterator[None]:
+    """If a server seems silent in the block because a statement waits for a lock, let the error name its holder."""
+    try:
+        yield
+    except (Unavailable, Indefinite) as error:
+        for region in view.topology.regions:
+            if error.node in region.databases and (holders := ask(view, error.node, WAITED_FOR)):
+                error.what += f"; a statement there waits for an open transaction ({holders})"
+                error.remedy = REMEDY if error.definite else f"End that transaction. {error.remedy}"
+        raise
