@@ -28,6 +28,7 @@ from pghc.verify.history import Final, Recorder, read
 from pghc.workload import runs
 from tests.helpers.browsing import SECONDS, done, looking, part, run, serving, stop, verdict
 from tests.helpers.clusters import begun
+from tests.helpers.playing import play
 from tests.helpers.waiting import until
 
 RECORDED = Path(__file__).parents[2] / "docs/recordings/causal-none.jsonl.gz"
@@ -333,6 +334,9 @@ def test_on_a_small_laptop_the_first_screen_has_everything_and_nothing_is_behind
     with told(chromium, tmp_path, width=1280, height=720) as (page, _):
         expect(part(page, "headline")).to_contain_text("agree on one order")
         assert part(page, "primer").locator("b").all_text_contents() == ["The chain", "An entry", "ZooKeeper"]
+        link = page.locator("button.link").first
+        expect(link).to_have_accessible_name(re.compile(r"^\d+ ms round trip"))
+        assert page.locator("button.region").first.bounding_box()["height"] >= 24
         assert all(page.locator(".writers span").all_text_contents())
         assert page.locator("html, .stage, aside").evaluate_all(scrolls) == []
     with serving(show.replay(RECORDED)) as address, looking(chromium, address, 1280, 720) as page:
@@ -529,6 +533,26 @@ def test_text_in_a_history_never_becomes_a_part_of_the_page(chromium: Browser, t
         assert (page.locator("img").count(), page.locator("svg i").count(), page.title()) == (0, 0, "PGHC: a recording")
 
 
+def test_each_of_five_regions_has_its_own_shape_wherever_it_has_a_colour(tab: Page, tmp_path: Path) -> None:
+    def shapes(place: str) -> list[str]:
+        return tab.locator(f"{place} .shape").evaluate_all("(all) => all.map((one) => one.getAttribute('d'))")
+
+    regions = list("abcde")
+    rows = list(extend(None, [f"{region}-primary" for region in regions]))
+    with Recorder(path := tmp_path / "h.jsonl") as recorder:
+        for region, row in zip(regions, rows, strict=True):
+            recorder.invoke(region, region, "append", str(row.zk_id), row.node_id)
+            recorder.ok(region, region, "append", str(row.zk_id), row.node_id, row)
+        for region in regions:
+            recorder.final(region, f"{region}-primary", rows, caught_up=True)
+    play(tab, path, tmp_path)
+    tab.locator('[aria-label^="Time:"]').fill("1000")
+    expect(tab.locator('.entry[data-state="here"]')).to_have_count(25)
+    legend = shapes('[data-part="shapes"]')
+    assert len(set(legend)) == len(set(shapes(".globe"))) == 5
+    assert shapes('.entry[data-in="a"]') == shapes(".card") == shapes("tbody") == legend
+
+
 def test_where_the_system_wants_no_motion_nothing_moves(chromium: Browser) -> None:
     with serving(show.replay(RECORDED)) as address, looking(chromium, address, reduced_motion="reduce") as page:
         page.locator('[aria-label^="Time:"]').fill("500")
@@ -540,7 +564,7 @@ def test_where_the_system_wants_no_motion_nothing_moves(chromium: Browser) -> No
 def test_a_resting_page_is_drawn_at_once_in_its_new_width_and_colours(chromium: Browser) -> None:
     with serving(show.replay(RECORDED)) as address, looking(chromium, address, color_scheme="light") as page:
         page.emulate_media(color_scheme="dark")
-        for part, colour in (("circle.city", "fill"), ("text.lane", "color")):
+        for part, colour in ((".globe .shape", "fill"), ("text.lane", "color")):
             expect(page.locator(part).first).to_have_attribute(colour, "#5DB2EE")
         page.evaluate("pghc.restUntil = Infinity")
         page.set_viewport_size({"width": 900, "height": 900})

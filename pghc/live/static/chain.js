@@ -3,9 +3,10 @@
 import { colourOf } from "./colours.js";
 import { button, fill, h, html, setText } from "./dom.js";
 import { above } from "./seen.js";
+import { shapeOf } from "./shapes.js";
 import { digits } from "./words.js";
 
-const NAMES_PX = 74;
+const NAMES_PX = 90;
 const CELL_PX = 62;
 const ROW_PX = 38;
 
@@ -73,7 +74,8 @@ export class Lanes {
     const boxes = columns.map((number, column) => this.#column(scene, number, column));
     const names = seen.regions.map(
       (region, row) =>
-        html`<text class="lane" x="0" y="${25 + row * ROW_PX}" color="${colourOf(seen, region)}">${region}</text>`,
+        html`${shapeOf(seen, region, [6, 21 + row * ROW_PX], 4.5)}
+          <text class="lane" x="15" y="${25 + row * ROW_PX}" color="${colourOf(seen, region)}">${region}</text>`,
     );
     const empty = columns.length
       ? ""
@@ -157,6 +159,7 @@ export class Lanes {
       data-in="${region}" data-state="${state}" ${forked && there ? html`data-rival="${number}"` : ""} color="${colourOf(seen, entry.by)}">
       <title>entry ${number} of ${entry.node}, hash ${entry.hash}</title>
       <rect x="${x}" y="${y}" width="${CELL_PX - 10}" height="${ROW_PX - 5}" rx="5"/>
+      ${shapeOf(seen, entry.by, [x + 2, y + 2], 4.5)}
       <text x="${middle}" y="${y + 14}">${wrong ? "✕ " : ""}${digits(number)}</text>
       <text class="hash" x="${middle}" y="${y + 27}">${hash}</text></g>`;
   }

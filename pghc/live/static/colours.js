@@ -1,4 +1,4 @@
-// The colours of the regions. No meaning depends on colour alone.
+// The colours of the regions. Each region also has a shape, in shapes.js.
 
 const LIGHT = ["#0072B2", "#007A5A", "#B5478C", "#2C7FB8", "#555555"];
 const DARK = ["#5DB2EE", "#3FC79A", "#E59AC6", "#9AD4FA", "#C8C8C8"];

@@ -3,14 +3,16 @@
 import { colourOf } from "./colours.js";
 import { clamp, html } from "./dom.js";
 import { CLIENT, offset, ZOOKEEPER } from "./journey.js";
+import { shapeOf } from "./shapes.js";
 
 /** The room for the names of the lines, and about that of one letter and one line of a label. */
-const LANE_NAMES_PX = 92;
+const LANE_NAMES_PX = 96;
 const LETTER_PX = 7.2;
 const LABEL_PX = 13;
 
 class Sheet {
   constructor(seen, journey, width, height) {
+    this.seen = seen;
     this.journey = journey;
     this.lanes = [CLIENT, ZOOKEEPER, journey.region, ...seen.regions.filter((region) => region !== journey.region)];
     this.right = width - 8;
@@ -45,7 +47,8 @@ class Sheet {
       return html`<rect class="bar" x="${left}" y="${y - 5}" width="${x - left}" height="10" rx="3"/>`;
     }
     this.taken.push({ left: x - 5, width: 10, baseline: y + 4 });
-    return html`${mark.from ? this.arrow(mark) : ""}<circle cx="${x}" cy="${y}" r="5"/>`;
+    const dot = shapeOf(this.seen, mark.region ?? this.journey.region, [x, y], 5, "currentColor");
+    return html`${mark.from ? this.arrow(mark) : ""}${dot}`;
   }
 
   /** The label at the first free place around its mark. Without room it loses its time, and then it is left out. */
@@ -89,7 +92,8 @@ export function diagramOf(seen, journey, current, width, height) {
   const lines = sheet.lanes.map((lane) => {
     const y = sheet.y(lane);
     const [name, classes] = typeof lane === "symbol" ? [lane.description, "name"] : [lane, "name region"];
-    return html`<text class="${classes}" x="4" y="${y + 4}" color="${colourOf(seen, lane)}">${name}</text>
+    const sign = typeof lane === "symbol" ? "" : shapeOf(seen, lane, [6, y], 4.5);
+    return html`${sign}<text class="${classes}" x="15" y="${y + 4}" color="${colourOf(seen, lane)}">${name}</text>
       <path class="line" d="M${LANE_NAMES_PX},${y} H${sheet.right}"/>`;
   });
   const shapes = marks.map((mark) => group(mark, sheet.shape(mark)));

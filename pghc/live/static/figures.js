@@ -2,10 +2,13 @@
 
 import { colourOf } from "./colours.js";
 import { fill, h, html } from "./dom.js";
+import { shapeOf, signOf } from "./shapes.js";
 import { digits } from "./words.js";
 
 const CHART_SECONDS = 60;
 const CHART_PX = 84;
+/** The seconds between two shapes on a line. Each line has them at other times, since lines often coincide. */
+const SHAPE_SECONDS = 15;
 const DASHES = ["", "6 3", "2 3", "8 2 2 2", "1 2"];
 const HEADS = [
   "region",
@@ -61,14 +64,21 @@ export class Figures {
     const width = room < 560 ? room : (room - 24) / 2;
     const peak = Math.max(...series.flat());
     const base = CHART_PX - 16;
-    const point = (value, index) =>
-      `${(2 + (index / CHART_SECONDS) * (width - 4)).toFixed(1)},${(base - (value / (peak || 1)) * (base - 20)).toFixed(1)}`;
+    const point = (value, index) => [
+      (2 + (index / CHART_SECONDS) * (width - 4)).toFixed(1),
+      (base - (value / (peak || 1)) * (base - 20)).toFixed(1),
+    ];
     const line = (values, index) =>
       html`<polyline stroke="${colourOf(this.seen, this.seen.regions[index])}" stroke-dasharray="${DASHES[index]}" points="${values.map(point).join(" ")}"/>`;
+    const shapes = (values, index) =>
+      values
+        .map(point)
+        .filter((_, second) => (CHART_SECONDS - second) % SHAPE_SECONDS === 1 + 2 * index)
+        .map((place) => shapeOf(this.seen, this.seen.regions[index], place, 4));
     return html`<svg width="${width}" height="${CHART_PX}">
       <text class="title" x="2" y="13">${title}</text>
       <text class="right" x="${width - 2}" y="13">${peak ? `peak ${digits(peak)}` : "none"}</text>
-      <path d="M2,${base} H${width - 2}"/>${peak ? series.map(line) : ""}
+      <path class="base" d="M2,${base} H${width - 2}"/>${peak ? [series.map(line), series.map(shapes)] : ""}
       <text x="2" y="${CHART_PX - 3}">1 minute ago</text>
       <text class="right" x="${width - 2}" y="${CHART_PX - 3}">now</text></svg>`;
   }
@@ -86,7 +96,7 @@ export class Figures {
     );
     const ways = seen.regions.map((other) => seen.link(region, other, time)).filter(({ delay }) => delay !== null);
     const links = ways.map(({ target, open, delay }) => `${target}: ${open ? "open" : "cut"}, ${delay} ms`);
-    return html`<tr data-row="${region}"><th scope="row">${region}</th><td>${state(seen.primary(region, time))}</td>
+    return html`<tr data-row="${region}"><th scope="row">${signOf(seen, region)}${region}</th><td>${state(seen.primary(region, time))}</td>
       <td data-cell="upto">${complete === null ? "unknown" : digits(complete)}</td><td>${digits(greatest)}</td>
       <td>${replicas.join("; ")}</td><td>${voters.join("; ")}</td><td>${links.join("; ")}</td></tr>`;
   }

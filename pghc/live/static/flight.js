@@ -3,6 +3,7 @@
 
 import { colourOf } from "./colours.js";
 import { clamp } from "./dom.js";
+import { outlineOf } from "./shapes.js";
 
 /** Where on a link the entries stay that have not arrived. */
 const STUCK = 0.4;
@@ -38,6 +39,7 @@ export class Flight {
     const from = chain.upTo(Math.min(...seen.regions.map((region) => seen.regionMark(region, time).complete)) - 20);
     for (const entry of chain.entries.slice(from, from + IN_FLIGHT)) {
       if (!geography.places.has(entry.home) || entry.begun > time) continue;
+      this.writer = entry.by;
       this.pen.strokeStyle = colourOf(seen, entry.by);
       this.pen.fillStyle = this.pen.strokeStyle;
       this.#request(entry, chain.assigned.get(entry.position));
@@ -89,15 +91,14 @@ export class Flight {
     this.#dot(this.geography.along(source, target, clamp(arriving > STUCK ? arriving : leaving, 0, 1)), 4);
   }
 
-  #dot([x, y], radius, fillAlpha = 0.28, lineAlpha = 1) {
+  #dot(place, radius, fillAlpha = 0.28, lineAlpha = 1) {
     const { pen } = this;
     this.inked = true;
-    pen.beginPath();
-    pen.arc(x, y, radius, 0, 2 * Math.PI);
+    const outline = new Path2D(outlineOf(this.seen, this.writer, place, radius));
     pen.globalAlpha = fillAlpha;
-    pen.fill();
+    pen.fill(outline);
     pen.globalAlpha = lineAlpha;
-    pen.stroke();
+    pen.stroke(outline);
   }
 
   #flash(place, age) {

@@ -2,7 +2,7 @@
 //
 // A step is { name, title, text, time, marks }. It is `missing` if the writer leaves it out, and its time is null if
 // none was recorded. A mark is { lane, time, label } with the options `from` (an arrow), `since` (a bar), `region`
-// (its colour), and `wrong`. A mark with a `note` has no time.
+// (its colour and shape), and `wrong`. A mark with a `note` has no time.
 // A lane is a region, CLIENT or ZOOKEEPER.
 
 import { writerAt } from "./facts.js";

@@ -5,6 +5,7 @@ import { button, clamp, fill, h, html, setAttribute, setText } from "./dom.js";
 import { Flight } from "./flight.js";
 import { Geography } from "./geography.js";
 import { clientsWords } from "./sentences.js";
+import { shapeOf, signOf } from "./shapes.js";
 import { counted, digits } from "./words.js";
 
 /** On a narrower map, or with more regions, the cards stand below it. */
@@ -38,7 +39,8 @@ export class WorldMap {
     const count = h("small", { class: "count" });
     const clients = h("p", { class: "clients" });
     const choose = this.#choice(name, { region: name }, { class: "region", "data-choose": name });
-    const title = h("h3", {}, choose, h("small", { class: "city" }, city), count);
+    const sign = h("span");
+    const title = h("h3", {}, sign, choose, h("small", { class: "city" }, city), count);
     const servers = h(
       "div",
       { class: "servers" },
@@ -51,7 +53,7 @@ export class WorldMap {
       servers,
       clients,
     );
-    return { name, element, count, clients };
+    return { name, element, sign, count, clients };
   }
 
   #layout() {
@@ -72,9 +74,10 @@ export class WorldMap {
     this.geography = geography;
     this.flight.resize(geography, width, height);
     this.#drawGround(width);
-    for (const { name, element } of this.cards) {
+    for (const { name, element, sign } of this.cards) {
       const [x, y] = geography.places.get(name);
       const top = name === geography.northmost ? y - cardRoom + 4 : y + 12;
+      fill(sign, signOf(seen, name));
       element.style.setProperty("--own", colourOf(seen, name));
       element.style.setProperty("--place", `${top}px auto auto ${x - cardWidth / 2}px`);
       element.style.setProperty("--width", `${cardWidth}px`);
@@ -99,7 +102,7 @@ export class WorldMap {
       const colour = colourOf(seen, name);
       const below = name === geography.northmost ? -12 : 22;
       const town = html`<text class="town" x="${clamp(x, 34, width - 34)}" y="${y + below}" fill="${colour}">${name}</text>`;
-      return html`<circle class="city" cx="${x}" cy="${y}" r="6" fill="${colour}"/>${this.narrow ? town : ""}`;
+      return html`${shapeOf(seen, name, [x, y], 6)}${this.narrow ? town : ""}`;
     });
     fill(this.ground, html`<path class="coast" d="${geography.coast(seen.hello.coasts)}"/>${wires}${cities}`);
     this.wires = this.ground.querySelectorAll(".wire");
@@ -181,6 +184,6 @@ export class WorldMap {
     setText(label, text);
     setAttribute(label, "class", `link ${cut.length ? "cut" : slow ? "slow" : ""}`);
     setAttribute(label, "title", described.join("; "));
-    setAttribute(label, "aria-label", `Link ${one} and ${other}: ${described.join("; ")}`);
+    setAttribute(label, "aria-label", `${text}. Link ${one} and ${other}: ${described.join("; ")}`);
   }
 }

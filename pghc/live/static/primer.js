@@ -1,6 +1,7 @@
 // The texts that never change: three terms, and the legend.
 
-import { h } from "./dom.js";
+import { h, html } from "./dom.js";
+import { signOf } from "./shapes.js";
 
 const TERMS = {
   "The chain": "is one list that every region copies, and that must have the same order in all.",
@@ -12,11 +13,11 @@ const TERMS = {
 const MAP_KEYS = [
   ["★", "", "primary: takes the writes"],
   ["◆", "", "ZooKeeper's leader"],
-  ["○", "", "entry on its way"],
+  ["○□△", "", "entry on its way"],
   ["ms", "", "round trip"],
 ];
 const CHAIN_KEYS = [
-  ["", "stored", "stored (colour: who wrote it)"],
+  ["", "stored", "stored"],
   ["", "coming", "not here yet"],
   ["", "forked", "fork"],
   ["✕", "broken", "wrong hash"],
@@ -25,7 +26,7 @@ const MORE_KEYS = [
   ["80 ms", "", "on a link: the round trip, there and back. Each direction has its own delay, one way."],
   ["", "slow", "a slowed link"],
   ["", "cut", "a cut link; an arrow shows the direction if only one is cut"],
-  ["●", "", "an entry has just been inserted or has arrived"],
+  ["●■▲", "", "an entry has just been inserted or has arrived"],
   ["✕", "", "on a server: stopped, or lost with its data"],
   ["❙❙", "", "paused"],
   ["?", "", "on a server: does not answer. On an entry: the page has not read it in this region."],
@@ -51,6 +52,10 @@ const legendKey = ([sign, look, meaning]) =>
 export const mapLegend = () => h("p", { class: "legend" }, ...MAP_KEYS.map(legendKey));
 
 export const chainLegend = () => h("p", { class: "legend" }, ...CHAIN_KEYS.map(legendKey));
+
+/** The content of the legend for the regions' shapes. Its colours depend on the theme. */
+export const writerKeys = (seen) =>
+  html`<span>written in</span>${seen.regions.map((region) => html`<span>${signOf(seen, region)}${region}</span>`)}`;
 
 export const moreLegend = () =>
   h("details", {}, h("summary", {}, "All other signs"), h("p", { class: "legend long" }, ...MORE_KEYS.map(legendKey)));

@@ -2,7 +2,7 @@
 
 import { Lanes } from "./chain.js";
 import { Controls } from "./controls.js";
-import { h } from "./dom.js";
+import { fill, h } from "./dom.js";
 import { factsAt } from "./facts.js";
 import { Figures } from "./figures.js";
 import { Follow } from "./follow.js";
@@ -10,7 +10,7 @@ import { Header } from "./header.js";
 import { Inspector } from "./inspector.js";
 import { tellingEntry } from "./journey.js";
 import { WorldMap } from "./map.js";
-import { chainLegend, mapLegend, moreLegend, primer } from "./primer.js";
+import { chainLegend, mapLegend, moreLegend, primer, writerKeys } from "./primer.js";
 import { Seen } from "./seen.js";
 import { Player } from "./timeline.js";
 
@@ -51,7 +51,8 @@ export class View {
   }
 
   #build() {
-    const legends = h("div", { class: "legends" }, this.legend, chainLegend());
+    this.shapes = h("p", { class: "legend", "data-part": "shapes" });
+    const legends = h("div", { class: "legends" }, this.legend, chainLegend(), this.shapes);
     const folded = h("div", { class: "folded" }, moreLegend(), this.figures.element);
     const stage = h(
       "div",
@@ -158,6 +159,7 @@ export class View {
     const facts = factsAt(this.seen, time);
     this.drawAt = now + DRAW_MS;
     this.header.draw(this.follow.journey ? this.follow.factsBefore : facts, time);
+    fill(this.shapes, writerKeys(this.seen));
     this.lanes.draw(facts, time);
     this.map.draw(facts, time);
     this.follow.draw();
