@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 import secrets
 import threading
+from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
@@ -19,7 +20,7 @@ from jupyter_server.serverapp import ServerApp
 from traitlets import Bool, Unicode
 from traitlets.config import Config, Configurable
 
-from pghc.cli import copies, lessons, terminal
+from pghc.cli import _browser, copies, lessons, terminal
 from pghc.cluster import default_directory
 from pghc.cluster.local._jupyter import SERVER_VARIABLE
 from pghc.cluster.local.embedded import Embedded
@@ -52,6 +53,10 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
         threading.Thread(target=_start_cluster, args=[server], name="pghc", daemon=True).start()
     if PGHC(config=server.config).print_address:
         server.io_loop.add_callback(_print_address, server)  # by then it has its port
+    if not server.file_to_run:
+        # Jupyter would give the browser a file in a hidden folder, and has no setting for that file's place
+        open_later = partial(server.io_loop.add_callback, _open_browser, server)
+        server.launch_browser = open_later  # type: ignore[method-assign]
 
 
 def _deliver_lessons(server: ServerApp) -> str | None:
@@ -114,9 +119,20 @@ def _start_cluster(server: ServerApp) -> None:
         server.log.info("PGHC: the cluster runs")
 
 
+def _address(server: ServerApp) -> str:
+    return server.connection_url + server.default_url.removeprefix(server.base_url)
+
+
+def _open_browser(server: ServerApp) -> None:
+    address = _address(server)
+    if token := server.identity_provider.token:
+        address += f"{'&' if '?' in address else '?'}token={quote(token)}"
+    _browser.open_page(address, server.browser, by_file=server.use_redirect_file)
+
+
 def _print_address(server: ServerApp) -> None:
     identity = server.identity_provider
-    address = server.connection_url + server.default_url.removeprefix(server.base_url)
+    address = _address(server)
     if identity.token and identity.token_generated:
         terminal.say(f"The lessons are at\n{address}?token={identity.token}")
     elif identity.auth_enabled:

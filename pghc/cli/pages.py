@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import threading
-import webbrowser
 from contextlib import closing
 from pathlib import Path
 
-from pghc.cli import advice, interrupts, terminal
+from pghc.cli import _browser, advice, interrupts, terminal
 from pghc.topology import View
 
 
@@ -21,7 +19,7 @@ def watch(replay: Path | None, port: int, browser: bool, backend: str, directory
     def tell(address: str) -> None:
         terminal.say(f"Live page: {address}\nCtrl-C closes it.")
         if browser:
-            threading.Thread(target=webbrowser.open, args=(address,), daemon=True).start()
+            _browser.open_page(address)
 
     if replay:
         Server(show.replay(replay), port, tell).run()

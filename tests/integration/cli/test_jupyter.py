@@ -13,6 +13,7 @@ from pathlib import Path
 import httpx
 import pytest
 
+from pghc.cli import _browser
 from tests.helpers.waiting import until
 
 SETTINGS = """
@@ -32,7 +33,11 @@ def test_the_lab_opens_the_lessons_with_its_own_kernel_and_pghc_and_says_what_ct
     shell.chmod(0o755)
     env = os.environ | dict.fromkeys(("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR"), str(tmp_path))
     env |= {"JUPYTER_PREFER_ENV_PATH": "0", "PGHC_DIR": str(cluster.directory), "SHELL": str(shell), "PATH": os.defpath}
-    command = [sys.executable, "-m", "pghc", "lab", tmp_path / "lessons", "--no-browser", "--port", "0"]
+    browser, opened = tmp_path / "browser", tmp_path / "opened"
+    browser.write_text(f"#!/bin/sh\necho \"$1\" >'{opened}'\n")
+    browser.chmod(0o755)
+    env |= {"BROWSER": str(browser), "HOME": str(tmp_path)}
+    command = [sys.executable, "-m", "pghc", "lab", tmp_path / "lessons", "--port", "0"]
     with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as lab:
         try:
             addresses = (re.search(r"(http://127.0.0.1:\d+)/\S*token=(\w+)", line) for line in lab.stdout)
@@ -42,10 +47,18 @@ def test_the_lab_opens_the_lessons_with_its_own_kernel_and_pghc_and_says_what_ct
                 assert jupyter.post("/api/kernels", json={"name": "python3"}).is_success
                 assert jupyter.post("/api/terminals").is_success
                 until("the terminal has found pghc", lambda: found.exists() and found.read_text())
+            until("the browser has started", lambda: opened.exists() and opened.read_text())
+            shown = opened.read_text().strip()
+            if _browser._browser_reads_home():  # not in WSL2
+                [file] = tmp_path.glob("*.html")
+                assert shown == file.as_uri()
+                shown = file.read_text()
+            assert f"{address}/lab/tree/README.md?token={token}" in shown
         finally:
             lab.send_signal(signal.SIGINT)
             said = lab.communicate(timeout=120)[0]
     assert Path(found.read_text().strip()) == Path(sys.executable).with_name("pghc")
+    assert not list(tmp_path.glob("*.html"))
     assert "The cluster still runs" in said
     assert "Nothing is left" not in said
     until("all is well", lambda: cluster.status().healthy)
