@@ -10,7 +10,7 @@ import psycopg
 
 from pghc.cluster._chain.schema_drift import REMEDY
 from pghc.errors import ClusterError
-from pghc.lab._notebook import extras
+from pghc.lab._notebook import extras, hidden_packages
 from pghc.live.elsewhere import program
 
 #: The options that chose this command's cluster, as they were given on the command line.
@@ -41,5 +41,9 @@ def unexpected(error: Exception) -> ClusterError:
 
 
 def lacking(what: str, error: ImportError, extra: str) -> ClusterError:
-    """The error for a package of the optional group ``extra`` that is not installed."""
-    return ClusterError(f"{what} needs a package that is not installed: {error.name or error}", extras.remedy(extra))
+    """The error for a package of the optional group ``extra`` that cannot be imported."""
+    if hidden := hidden_packages.explain(error):
+        return ClusterError(f"{what} cannot be used, because {hidden}", hidden_packages.REMEDY)
+    if package := extras.missing_package(error):
+        return ClusterError(f"{what} needs a package that is not installed: {package}", extras.remedy(extra))
+    return ClusterError(f"{what} needs a package that cannot be imported: {error}", extras.remedy(extra))

@@ -1,16 +1,17 @@
-"""The command that installs a missing group of optional packages."""
+"""Says why a package cannot be imported, and which command installs a missing group of optional packages."""
 
 from __future__ import annotations
 
 import shlex
 import sys
+import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from typing import Any
 
-from pghc.lab._notebook import installers
+from pghc.lab._notebook import hidden_packages, installers
 
 
 def remedy(extra: str) -> str:
@@ -23,12 +24,27 @@ def remedy(extra: str) -> str:
 
 @contextmanager
 def needs_lab(what: str) -> Iterator[None]:
-    """A block or a function that imports packages of the extra ``lab``. Its error names the command that helps."""
+    """A block or a function that imports packages of the extra ``lab``. Its error names the cause and a remedy."""
+    before = set(sys.modules)
     try:
         yield
-    except ModuleNotFoundError as error:
-        message = f"{what} needs a package that is not installed: {error.name}. {remedy('lab')}"
-        raise ModuleNotFoundError(message, name=error.name) from None
+    except Exception as error:
+        if hidden := hidden_packages.explain(error):
+            raise ImportError(f"{what} cannot be used, because {hidden}. {hidden_packages.REMEDY}") from None
+        if package := missing_package(error):
+            message = f"{what} needs a package that is not installed: {package}. {remedy('lab')}"
+            raise ModuleNotFoundError(message, name=package) from None
+        raise
+    if hidden := hidden_packages.among(set(sys.modules) - before):  # it may be a working copy of the package
+        warnings.warn(f"{what} may fail, because {hidden}. {hidden_packages.REMEDY}", stacklevel=3)
+
+
+def missing_package(error: Exception) -> str | None:
+    """The package whose absence has caused the error. None if the package is there, and only lacks a part."""
+    if not isinstance(error, ModuleNotFoundError) or not error.name:
+        return None
+    package = error.name.partition(".")[0]
+    return None if getattr(sys.modules.get(package), "__file__", None) else package
 
 
 def current_shell() -> Any:

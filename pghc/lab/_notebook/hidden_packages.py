@@ -1,0 +1,57 @@
+"""Finds a user's file or folder that Python imports in place of an installed package, such as kazoo.py."""
+
+from __future__ import annotations
+
+import sys
+import sysconfig
+from collections.abc import Iterable
+from importlib.machinery import PathFinder
+from pathlib import Path
+from traceback import walk_tb
+
+REMEDY = "Give yours another name, and restart the kernel or program."
+
+
+def explain(error: Exception) -> str | None:
+    """A clause that names the user's files behind the error. None if the error has another cause."""
+    importing = _being_imported(error)
+    if isinstance(error, ModuleNotFoundError) and error.name:
+        return among([*importing, error.name])
+    if not importing and not isinstance(error, ImportError | AttributeError):
+        return None
+    # The error may not name the module: psycopg, for one, reports only that it has no library
+    return among([*importing, *sys.modules])
+
+
+def among(modules: Iterable[str]) -> str | None:
+    """A clause that names the user's files that hide these modules. None if no file does."""
+    installed = [folder for folder in sys.path if _holds_installed(Path(folder))]
+    own = [folder for folder in sys.path if folder not in installed]
+    found = []
+    for name in sorted({module.partition(".")[0] for module in modules} - {"pghc", "__main__"}):
+        path = location(name, own)
+        if path and path == location(name, sys.path) and location(name, installed):
+            found.append(f"your {'folder' if path.is_dir() else 'file'} {path} hides the package {name}")
+    return ", and ".join(found) or None
+
+
+def location(name: str, folders: list[str]) -> Path | None:
+    """The first file or package with this name. A folder without __init__.py does not count, as it hides nothing."""
+    spec = PathFinder.find_spec(name, folders)
+    if spec is None or spec.origin is None:
+        return None
+    return Path(spec.origin).parent if spec.submodule_search_locations else Path(spec.origin)
+
+
+def _holds_installed(folder: Path) -> bool:
+    return folder.name in ("site-packages", "dist-packages") or folder.is_relative_to(sysconfig.get_path("stdlib"))
+
+
+def _being_imported(error: BaseException) -> list[str]:
+    """The modules whose import the error has ended. Python has removed them from `sys.modules`."""
+    frames = [frame for frame, _ in walk_tb(error.__traceback__) if frame.f_code.co_name == "<module>"]
+    names = [frame.f_globals.get("__name__", "") for frame in frames]
+    if isinstance(error, SyntaxError) and error.filename:
+        file = Path(error.filename)
+        names.append(file.parent.name if file.stem == "__init__" else file.stem)
+    return names + (_being_imported(error.__context__) if error.__context__ else [])
