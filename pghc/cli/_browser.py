@@ -14,7 +14,6 @@ import tempfile
 import threading
 import webbrowser
 from contextlib import suppress
-from functools import partial
 from html import escape
 from pathlib import Path
 
@@ -31,6 +30,8 @@ REDIRECT = """<!doctype html>
 </html>
 """
 
+_files: list[Path] = []
+
 
 def open_page(address: str, browser: str = "", *, by_file: bool = True) -> None:
     """Start the default browser, or the one with this name, without waiting for it. There may be none."""
@@ -38,6 +39,13 @@ def open_page(address: str, browser: str = "", *, by_file: bool = True) -> None:
         with suppress(OSError):  # the home directory is missing, full or read-only
             address = _redirect_file(address).as_uri()
     threading.Thread(target=_launch, args=(address, browser), daemon=True).start()
+
+
+def remove_files() -> None:
+    """Remove the files that this process has given to browsers."""
+    for file in _files:
+        with suppress(OSError):
+            file.unlink()
 
 
 def _browser_reads_home() -> bool:
@@ -53,9 +61,9 @@ def _is_wsl() -> bool:
 def _redirect_file(address: str) -> Path:
     """A new file that only this user can read. It is removed after `START_SECONDS`, or when this process ends."""
     descriptor, name = tempfile.mkstemp(prefix="pghc-open-", suffix=".html", dir=Path.home())
-    remove = partial(Path(name).unlink, missing_ok=True)
-    atexit.register(remove)
-    timer = threading.Timer(START_SECONDS, remove)
+    _files.append(Path(name))
+    atexit.register(remove_files)
+    timer = threading.Timer(START_SECONDS, remove_files)
     timer.daemon = True
     timer.start()
     with os.fdopen(descriptor, "w", encoding="utf-8") as file:

@@ -12,7 +12,6 @@ from __future__ import annotations
 import os
 import secrets
 import threading
-from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
@@ -53,10 +52,10 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
         threading.Thread(target=_start_cluster, args=[server], name="pghc", daemon=True).start()
     if PGHC(config=server.config).print_address:
         server.io_loop.add_callback(_print_address, server)  # by then it has its port
-    if not server.file_to_run:
-        # Jupyter would give the browser a file in a hidden folder, and has no setting for that file's place
-        open_later = partial(server.io_loop.add_callback, _open_browser, server)
-        server.launch_browser = open_later  # type: ignore[method-assign]
+    if server.open_browser and not server.file_to_run and not server.sock:
+        # Jupyter would open and advise a file in a hidden folder, which some browsers cannot read
+        server.open_browser, server.no_browser_open_file = False, True
+        server.io_loop.add_callback(_open_browser, server)
 
 
 def _deliver_lessons(server: ServerApp) -> str | None:

@@ -7,7 +7,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from pghc.cli import advice, copies, interrupts, terminal
+from pghc.cli import _browser, advice, copies, interrupts, terminal
 from pghc.live.elsewhere import for_any_terminal
 
 #: The lessons of one evening, in their order.
@@ -50,6 +50,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
     finally:
         interrupts.finish()  # JupyterLab catches the interruption, and returns
         interrupts.install()  # JupyterLab replaced our handlers
+        _browser.remove_files()  # JupyterLab's threads may prevent an orderly exit
         if ours:
             with interrupts.held(), terminal.bar("stopping the cluster"):
                 cluster.down()
