@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from itertools import repeat
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -152,9 +153,9 @@ class Embedded(Replacing):
         raise failure
 
     def _status_after_start(self) -> Status:
-        """As `status`, but on an overloaded machine it asks again while a running server does not answer in time."""
+        """As `status`, but on an overloaded machine it waits longer for a running server, and asks it again."""
         for _ in _patience.attempts():
-            status = self.status()
+            status = self._status(_patience.STALL_SECONDS if _patience.is_overloaded() else PROBE)
             if not any(node.state == "unreachable" for node in status.nodes):
                 break
         return status
@@ -211,6 +212,9 @@ class Embedded(Replacing):
 
     def status(self) -> Status:
         """The current state of every server and link."""
+        return self._status(PROBE)
+
+    def _status(self, seconds: float) -> Status:
         self._files.check_machine()
         supervisor, cluster = self._files.supervisor(), self._files.cluster()
         topology = self.topology
@@ -222,7 +226,7 @@ class Embedded(Replacing):
         views = {name: self.view(name) for name in topology.names}
         with ThreadPoolExecutor(len(nodes)) as pool:
             parts = [losses.in_its_part(topology.node(each["name"]), each["primary"]) for each in known]
-            probed = pool.map(self._node_status, parts, known, (views[node.region] for node in parts))
+            probed = pool.map(self._node_status, parts, known, (views[node.region] for node in parts), repeat(seconds))
             memory = processes.memory_of_trees(each["pid"] for each in known if each["pid"])
             statuses = [replace(status, memory=memory.get(status.pid or 0, 0)) for status in probed]
         remedies = [each["remedy"] for each in known if each["lack"]]
@@ -395,11 +399,11 @@ class Embedded(Replacing):
 
     # Status of one node
 
-    def _node_status(self, node: Node, known: dict[str, Any], view: View) -> NodeStatus:
+    def _node_status(self, node: Node, known: dict[str, Any], view: View, seconds: float) -> NodeStatus:
         address = view.addresses[node.name]
         accessible, detail = False, ""
         if known["state"] == "running":
-            accessible, detail = probe(node, view, PROBE)
+            accessible, detail = probe(node, view, seconds)
         elif known["state"] == "stopped":
             detail = f"exit code {known['exit_code']}"
         if known["lack"]:
