@@ -18,7 +18,7 @@ _SEQUENCES = """
     create unlogged sequence if not exists pghc.arrival_position_{0} minvalue 0;
     create unlogged sequence if not exists pghc.arrival_time_{0}"""
 
-#: Only a superuser may read a subscription's position.
+#: Only a superuser may read a subscription's position, and a table's owner may have no right to the schema pghc.
 _FUNCTIONS = """
     create or replace function pghc.first_arrival_ms() returns float
     language plpgsql security definer set search_path = '' as $$
@@ -32,6 +32,7 @@ _FUNCTIONS = """
         if kept_position is null then  -- none of our subscriptions runs this transaction
             return microseconds / 1e3;
         end if;
+        perform pg_current_xact_id();  -- without an id, a transaction whose rows are all skipped keeps the position
         applied := coalesce(pg_replication_origin_session_progress(false) - '0/0', 0);
         if pg_sequence_last_value(kept_position) is distinct from applied then
             perform setval(kept_time, microseconds);
@@ -40,7 +41,8 @@ _FUNCTIONS = """
         return pg_sequence_last_value(kept_time) / 1e3;
     end $$;
 
-    create or replace function pghc.note_attempt() returns trigger language plpgsql as $$
+    create or replace function pghc.note_attempt() returns trigger
+    language plpgsql security definer set search_path = '' as $$
     begin
         perform pghc.first_arrival_ms();
         return case tg_op when 'DELETE' then old else new end;

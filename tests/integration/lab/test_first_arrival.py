@@ -7,13 +7,13 @@ from tests.helpers.waiting import until
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 
-#: Fails each replicated insert while the region has a table "closed".
+#: Fails each replicated insert while the region has a table "closed", and skips the id 0.
 GATE = """
     create table gate (id int primary key);
     create function refuse() returns trigger language plpgsql as $$
     begin
         if to_regclass('public.closed') is not null then raise 'not yet'; end if;
-        return new;
+        return case when new.id > 0 then new end;
     end $$;
     create trigger a_gate before insert on gate for each row execute function refuse();
     alter table gate enable replica trigger a_gate"""
@@ -23,6 +23,10 @@ def test_a_row_arrives_with_the_first_attempt_even_if_a_later_table_holds_it_bac
     with Lab(cluster).database("create table comment (body text primary key)") as db:
         db.trace("comment")
         db.alter(GATE)
+        with db.connect(AP, admin=True) as admin:
+            admin.execute("alter table gate owner to replicator")  # which has no right to the schema of the trace
+        db[EU].execute("insert into gate values (0)")
+        assert db.settle()
         db[AP].execute("create table public.closed ()")
         db[EU].execute("insert into gate values (1); insert into comment values ('held')")
         until("replication has retried", lambda: (EU, AP) in db.settle().stopped, 60)
