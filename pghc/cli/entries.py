@@ -80,6 +80,7 @@ def append(
                 ended.append(0)
             except PghcError as error:
                 ended.append(fail(error))  # before the writer is closed, which may take longer
+                _locks.warn_of_waits([view])
     except PghcError as error:
         return ended[0] if ended else fail(error)
     return ended[0]

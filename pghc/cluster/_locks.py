@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import logging
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -10,6 +11,7 @@ import psycopg
 
 from pghc.errors import ClusterError, Indefinite, Unavailable
 from pghc.plumbing._direct import open_postgres
+from pghc.plumbing._threads import in_parallel
 from pghc.topology import View
 
 REMEDY = (
@@ -33,7 +35,7 @@ _TRANSACTIONS = """
 
 #: Conditions for `describe`.
 LONG_OPEN = "began < now() - interval '2 s'"
-WAITED_FOR = "pid in (select unnest(pg_blocking_pids(pid)) from pg_stat_activity where wait_event_type = 'Lock')"
+WAITED_FOR = "pid in (select unnest(pg_blocking_pids(pid)) from pg_locks where not granted)"
 ON_THE_CHAIN = """database = current_database() and pid in (
     select coalesce(pid, 0) from pg_locks join pg_class c on c.oid = relation
     where granted and (c.oid = to_regclass('public.chain') or relnamespace = to_regnamespace('pghc')))"""
@@ -61,6 +63,17 @@ def blocked(node: str, transactions: str) -> Blocked:
     """The error for a statement on ``node`` that has waited too long for these ``transactions``."""
     named = f" ({transactions})" if transactions else ""
     return Blocked(f"{node}: a statement waits for an open transaction{named}", REMEDY, node=node)
+
+
+def warn_of_waits(views: Sequence[View]) -> None:
+    """Log each open transaction for which a statement waits on any server, or for which a replica stalls."""
+    servers = []
+    for view in views:
+        servers += [(view, node) for node in view.topology.region(view.region).databases]
+    answers = in_parallel(lambda server: ask(*server, f"{WAITED_FOR} and began < now() - interval '1 s'"), servers)
+    for (_, node), holders in zip(servers, answers, strict=True):
+        if holders:
+            logging.getLogger(__name__).warning("%s waits for an open transaction (%s). End it.", node, holders)
 
 
 @contextmanager

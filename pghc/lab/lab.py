@@ -297,7 +297,9 @@ class Lab:
 
     def writes(self, first: int = 1) -> list[Message]:
         """When the entries from number ``first`` on were logged, written and received, as the servers recorded it."""
-        return timeline.writes([self.view(name) for name in self.regions], first)
+        views = [self.view(name) for name in self.regions]
+        with _locks.explaining(views[0]):
+            return timeline.writes(views, first)
 
     # Writing
 
@@ -318,10 +320,15 @@ class Lab:
             if not usage.is_unused(views, lease.client):
                 chains.begin_chain(views)
                 wait_for_mesh(views)
+                _locks.warn_of_waits(views)  # a replica waits 30 s for a reader of the old chain
 
     def settle(self) -> bool:
         """Wait until all regions have the same chain. Returns False if they stop changing and still differ."""
-        return chains.settle([self.view(name) for name in self.regions]) is not None
+        views = [self.view(name) for name in self.regions]
+        if chains.settle(views) is None:
+            _locks.warn_of_waits(views)
+            return False
+        return True
 
     def append(self, region: str, writer: str = "causal", request_id: str | None = None) -> Row:
         """Append one entry as a client of ``region``. Returns its row, which the region's primary has committed.

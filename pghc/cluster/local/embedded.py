@@ -23,7 +23,7 @@ import psycopg
 from pghc import errors
 from pghc._host import directories, environments, processes, resource_limits
 from pghc._host.server_programs import find_tools
-from pghc.cluster import NodeStatus, Progress, Status, losses, topologies
+from pghc.cluster import NodeStatus, Progress, Status, _locks, losses, topologies
 from pghc.cluster._chain import schema_drift
 from pghc.cluster._chain.mesh import is_forked
 from pghc.cluster.failover import restoring
@@ -181,9 +181,12 @@ class Embedded(Replacing):
     def _changed_by_hand(self) -> list[schema_drift.Changes]:
         lacking = self.lacking()
         views = [view for view in map(self.view, self.topology.names) if view.primary() not in lacking]
-        with suppress(Unavailable):  # an interrupted promotion, which `restore` completes
+        try:
             return [each for each in schema_drift.find(views) if each]
-        return []
+        except Unavailable as error:
+            if error.node and (holders := _locks.ask(views[0], error.node, _locks.WAITED_FOR)):
+                raise _locks.blocked(error.node, holders) from error
+            return []  # an interrupted promotion, which `restore` completes
 
     def down(self, *, purge: bool = False) -> None:
         """Stop everything; ``purge``: delete its data, too. Raises `ClusterError`."""

@@ -202,7 +202,9 @@ def test_links_that_are_off_for_a_reason_stay_off_when_the_next_beginning_fails(
         position = log.begin_chain(after=0)
     with psycopg.connect(**libpq_options(second.conninfo(second.primary()))) as reader:
         reader.execute("select count(*) from public.chain")  # in a transaction that stays open
-        with pytest.raises(ClusterError, match=f"{second.primary()}.*open transaction .process {reader.info.backend_pid} "):
+        with pytest.raises(
+            ClusterError, match=f"{second.primary()}.*open transaction .process {reader.info.backend_pid} "
+        ):
             mesh.reset(views, position, timeout=20)
         with Primary(second, timeout=30) as other:
             other.last()  # who gave up holds up nobody

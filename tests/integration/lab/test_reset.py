@@ -127,3 +127,12 @@ def test_a_server_that_waits_for_a_lock_is_not_called_silent(lab):
         [status] = [node for node in lab.backend.status().nodes if node.name == view.primary()]
         assert status.accessible
         assert "open transaction" in status.detail
+
+
+def test_an_open_transaction_that_stalls_a_replica_is_named(lab, caplog):
+    replica = f"{EU}-replica-1"
+    lab.sql(EU, INSERT)
+    with psycopg.connect(**libpq_options(lab.view(EU).conninfo(replica))) as forgotten:
+        forgotten.execute("select * from chain")
+        lab.reset()
+        assert f"{replica} waits for an open transaction (process {forgotten.info.backend_pid} " in caplog.text
