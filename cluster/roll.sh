@@ -26,7 +26,7 @@ pghc() { (cd "$root" && .venv/bin/python -m pghc.cluster.kubernetes.manifests "$
 mapfile -t regions < <(cd "$directory" && for each in */namespace.json; do echo "${each%/*}"; done)
 topology=$directory/${regions[0]}/topology/topology.json
 
-said=$(timeout --foreground 120 kubectl kustomize "$directory/${regions[0]}" 2>&1 >/dev/null) ||
+said=$(timeout --foreground 720 kubectl kustomize "$directory/${regions[0]}" 2>&1 >/dev/null) ||
   fail "kubectl cannot read the manifests, and nothing was changed: $said" "Use a kubectl within one minor version of your cluster."
 
 # The manifests would replace objects with the same names, and their network policy would cut off all other pods of the namespace

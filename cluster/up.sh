@@ -366,7 +366,7 @@ wait_for_deletions() {
 refuse_for_gone_pods() {
   local node range
   while read -r node range; do
-    bounded 60 docker exec "$node" ip route replace unreachable "$range"
+    bounded "$patience" docker exec "$node" ip route replace unreachable "$range"
   done < <(k get nodes -o jsonpath='{range .items[*]}{.metadata.name} {.spec.podCIDR}{"\n"}{end}')
 }
 
@@ -459,6 +459,7 @@ main() {
   refuse_for_gone_pods
   wait_for_pods
   wait_for_answers
+  made=old # every server has answered, so a late timeout must not remove the cluster
   # The mesh is complete. From now on, a primary with an empty volume has lost its data and must not be initialised
   k get configmaps -A -l $label -o jsonpath='{range .items[?(@.data.new=="yes")]}{.metadata.namespace}{"\n"}{end}' |
     while read -r region; do k patch configmap state -n "$region" --type merge -p '{"data":{"new":null}}' >/dev/null; done

@@ -53,6 +53,7 @@ watch_control_plane() { # watch_control_plane WHAT_IS_MISSING
   while read -r program restarts; do
     expect_few_restarts "the control plane's $program" "$restarts" 5 # the API server exits while a slow etcd starts
   done < <(sed -n 's|.*/\(.*\)/\([0-9][0-9]*\)\.log$|\1 \2|p' <<< "$sizes" | sort -k 2,2nr)
+  [ "$made" = new ] || sizes= # a damaged control plane logs its errors without end
   expect_progress "$1" "$(wc -c < "$log") $sizes"
 }
 
