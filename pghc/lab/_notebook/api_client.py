@@ -30,7 +30,7 @@ def ready_client(view: View, token: str) -> Iterator[httpx.Client]:
         trust_env=False,
     ) as client:
         if not any(_takes_appends(client) for _ in polls(READY_SECONDS, 0.1)):
-            remedy = "`pghc status` says what it lacks; `pip install 'pghc[lab]'` installs what it is made of."
+            remedy = "`pghc status` says why. If it lists no API node, run `pip install '.[lab]'` in a clone."
             raise Unavailable(f"the API node of {view.region} takes no appends", remedy, node=name)
         yield client
 
