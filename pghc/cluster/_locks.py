@@ -35,7 +35,11 @@ _TRANSACTIONS = """
 
 #: Conditions for `describe`.
 LONG_OPEN = "began < now() - interval '2 s'"
-WAITED_FOR = "pid in (select unnest(pg_blocking_pids(pid)) from pg_locks where not granted)"
+WAITED_FOR = """pid in (
+    select unnest(pg_blocking_pids(pid)) from pg_locks where not granted
+    union  -- pg_blocking_pids says nothing about the process that replays a replica's log
+    select held.pid from pg_locks held join pg_locks wanted using (database, relation)
+    where held.granted and not wanted.granted and wanted.mode = 'AccessExclusiveLock' and pg_is_in_recovery())"""
 ON_THE_CHAIN = """database = current_database() and pid in (
     select coalesce(pid, 0) from pg_locks join pg_class c on c.oid = relation
     where granted and (c.oid = to_regclass('public.chain') or relnamespace = to_regnamespace('pghc')))"""
