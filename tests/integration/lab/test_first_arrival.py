@@ -9,13 +9,13 @@ US, EU, AP = "us-east", "eu-west", "ap-south"
 
 #: Fails each replicated insert while the region has a table "closed", and skips the id 0.
 GATE = """
-    create table gate (id int primary key);
-    create function refuse() returns trigger language plpgsql as $$
+    create table public.gate (id int primary key);
+    create function public.refuse() returns trigger language plpgsql as $$
     begin
         if to_regclass('public.closed') is not null then raise 'not yet'; end if;
         return case when new.id > 0 then new end;
     end $$;
-    create trigger a_gate before insert on gate for each row execute function refuse();
+    create trigger a_gate before insert on gate for each row execute function public.refuse();
     alter table gate enable replica trigger a_gate"""
 
 
@@ -24,7 +24,9 @@ def test_a_row_arrives_with_the_first_attempt_even_if_a_later_table_holds_it_bac
         db.trace("comment")
         db.alter(GATE)
         with db.connect(AP, admin=True) as admin:
-            admin.execute("alter table gate owner to replicator")  # which has no right to the schema of the trace
+            admin.execute(
+                "alter table public.gate owner to replicator"
+            )  # which has no right to the schema of the trace
         db[EU].execute("insert into gate values (0)")
         assert db.settle()
         db[AP].execute("create table public.closed ()")

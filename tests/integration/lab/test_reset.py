@@ -1,5 +1,7 @@
 """A reset repairs only what is broken, and names the open transaction that is in its way."""
 
+from unittest.mock import Mock
+
 import psycopg
 import pytest
 
@@ -10,7 +12,7 @@ from pghc.cluster.connections import connected
 from pghc.errors import ClusterError, Unavailable
 from pghc.plumbing.connections import libpq_options
 from pghc.plumbing.entries import Entry
-from pghc.plumbing.reader import Primary
+from pghc.plumbing.reader import Primary, Reader
 from pghc.plumbing.sequencer import Sequencer
 from pghc.workload.lease import InUse, Lease
 
@@ -127,6 +129,18 @@ def test_a_server_that_waits_for_a_lock_is_not_called_silent(lab):
         [status] = [node for node in lab.backend.status().nodes if node.name == view.primary()]
         assert status.accessible
         assert "open transaction" in status.detail
+
+
+@pytest.mark.parametrize(
+    "call",
+    [lambda lab: lab.sql(US, "table chain"), lambda lab: lab.verify(US), lambda lab: lab.writes()],
+    ids=["sql", "verify", "writes"],
+)
+def test_the_lab_asks_a_silent_server_for_the_transaction_in_its_way(lab, monkeypatch, call):
+    monkeypatch.setattr(Reader, "connection", Mock(side_effect=Unavailable("no answer", node=f"{US}-primary")))
+    monkeypatch.setattr(_locks, "ask", lambda *_: "process 7")
+    with pytest.raises(Unavailable, match=r"open transaction .process 7"):
+        call(lab)
 
 
 def test_an_open_transaction_that_stalls_a_replica_is_named(lab, caplog):

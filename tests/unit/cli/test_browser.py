@@ -57,3 +57,10 @@ def test_in_wsl2_windows_opens_the_address(tmp_path, monkeypatch, program):
     (tmp_path / program).chmod(0o755)
     _browser.open_page(ADDRESS)
     until("Windows has the address", lambda: ADDRESS in got.read_text())
+
+
+def test_a_home_in_a_hidden_folder_gets_no_file_because_a_snap_could_not_read_it(opened, tmp_path):
+    (home := tmp_path / ".homes/student").mkdir(parents=True)
+    os.environ["HOME"] = str(home)
+    _browser.open_page(ADDRESS)
+    assert opened.get(timeout=30) == ADDRESS

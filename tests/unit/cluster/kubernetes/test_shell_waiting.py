@@ -93,6 +93,8 @@ ETCD = "/var/log/pods/kube-system_etcd-x-control-plane_1/etcd"
         (SLOW_KIND | {"exited": "echo x-worker"}, "x-worker stopped during the start"),
         ({"pods": "echo a primary-0 0/1 Pending 0"}, "no progress for 10 minutes"),
         ({"pods": "echo a primary-0 0/1 CrashLoopBackOff 3 '(9s ago)'"}, "a/primary-0 keeps crashing"),
+        ({"pods": "echo a primary-0 0/1 ErrImageNeverPull 0"}, "a/primary-0 lacks its image"),
+        ({"exited": "[ ! -e $HOME/slow ] || echo x-worker"}, "x-worker stopped during the start"),
     ],
 )
 def test_a_stall_a_death_or_the_overall_limit_ends_a_start_and_the_logs_outlive_the_nodes(tmp_path, answers, error):

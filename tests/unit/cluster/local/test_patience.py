@@ -2,7 +2,8 @@
 
 import asyncio
 import os
-from unittest.mock import Mock
+import time
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -89,3 +90,36 @@ def test_a_late_answer_is_awaited_again_only_on_a_busy_machine(monkeypatch, load
     with pytest.raises(Unavailable):
         Embedded._repair_patiently(backend, print)
     assert backend._repair.call_count == attempts
+
+
+def test_a_server_that_listens_and_works_hard_extends_the_wait_for_an_idle_one(monkeypatch):
+    set_load(monkeypatch, 0)
+    monkeypatch.setattr(_patience, "_work_of", lambda process: _patience._Work(process.cores * time.monotonic(), 0))
+
+    async def wait():
+        patience, never = Patience(), asyncio.Event()
+        await asyncio.gather(*(patience.wait(never.wait(), Mock(cores=cores), lambda: True) for cores in (1, 0)))
+
+    with pytest.raises(Stalled, match="the limit"):
+        asyncio.run(wait())
+
+
+@pytest.mark.parametrize("step", ["the first start", "the wait for replication"])
+def test_the_supervisor_gives_up_as_soon_as_a_server_dies(step):
+    name = "us-east-primary"
+    server = Mock(running=True)
+
+    async def dies(*_, **__):
+        server.running = False
+        await asyncio.sleep(10)
+
+    readiness = Readiness(Mock(topology=load(), ports={name: {}}, last_words=lambda _: ""), _is_new=lambda: True)
+    readiness.wait_for_streams = dies
+    stand_in = Mock(_readiness=readiness, _servers={name: server}, _try_cold_start=dies, _stop_servers=AsyncMock())
+    stand_in._cluster.topology = load()
+    if step == "the first start":
+        work = supervisor.Supervisor._cold_start(stand_in, print)
+    else:
+        work = supervisor.Supervisor._wait_for_streams(stand_in)
+    with pytest.raises(ClusterError, match=f"{name} did not start"):
+        asyncio.run(work)
