@@ -1,4 +1,4 @@
-"""Measure how long a database of your own takes to create and to close, in the cluster of PGHC_DIR."""
+"""Measure `lab.reset`, and creating and closing a database of your own, in the cluster of PGHC_DIR or PGHC_BACKEND."""
 
 from __future__ import annotations
 
@@ -10,8 +10,22 @@ from pghc import Lab
 TURNS = 7
 
 
+def measure_resets(lab: Lab) -> None:
+    lab.reset()
+    for is_used in (False, True):
+        seconds = []
+        for _ in range(TURNS):
+            if is_used:
+                lab.append(lab.regions[0])
+            began = time.monotonic()
+            lab.reset()
+            seconds.append(time.monotonic() - began)
+        print(f"reset of {'a used' if is_used else 'an unused'} chain: {statistics.median(seconds):.2f} s")
+
+
 def main() -> None:
     lab = Lab.attach()
+    measure_resets(lab)
     for has_writer in (False, True):
         creating, closing = [], []
         for _ in range(TURNS):
