@@ -1,5 +1,6 @@
 """A student's own file has the name of an installed package."""
 
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,6 +9,7 @@ import pytest
 
 from pghc.cli import advice
 from pghc.lab._notebook.extras import needs_lab
+from tests.helpers import ROOT
 
 
 @pytest.fixture(autouse=True)
@@ -61,3 +63,8 @@ def test_a_package_that_lacks_a_part_is_not_called_missing_and_a_plain_folder_hi
     with pytest.raises(ModuleNotFoundError, match="No module named") as raised:
         load("import zoo.client")
     assert "not installed" not in str(advice.lacking("the lab", raised.value, "lab"))
+
+
+def test_each_lesson_imports_pghc_before_a_part_of_a_package_that_a_file_may_hide() -> None:
+    for lesson in ROOT.glob("notebooks/[0-9]-*/*.ipynb"):
+        assert re.findall(r'"from (pghc|kazoo|psycopg)\b', lesson.read_text())[0] == "pghc", lesson.name
