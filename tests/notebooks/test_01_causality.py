@@ -7,6 +7,7 @@ LESSON = "01-causality"
 
 def test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter(lesson):
     assert "Carol sees   Alice" in lesson.shows("calm").splitlines()[0]
+    assert "Every region saw the writes in the same order" in lesson.shows("calm")
     assert "It was: answer" in lesson.shows("slow")
     assert "ap-south shows answer" in lesson.shows("slow")
     assert "Carol sees   Bob" not in lesson.shows("filtered")

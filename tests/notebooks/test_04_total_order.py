@@ -33,13 +33,16 @@ def test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson)
     assert "Valid: every link holds from entry 1 to 2, and 2 servers agree up to entry 2" in after
     assert "Plain replication: “answer” is delivered before its cause" in after
     assert "pghc.core: each write is delivered after its causes" in after
+    assert "“answer” arrives before “question” is delivered, and is held back" in after
     assert lesson.has_figure("package")
 
 
 def test_the_conversation_has_the_fault_and_the_comments_of_lesson_01(lesson):
     first_lesson = "\n".join(cell.source for cell in nbformat.read(path_of("01-causality"), as_version=4).cells)
-    parts = re.findall(r"lab\.faults\.slow\(.*?\)|\[\"(?:question|answer)\".*?\]|db\[.*?\]", lesson.source("converse"))
-    assert len(parts) > 5
+    parts = re.findall(
+        r"lab\.faults\.slow\(.*?\)|\[\"(?:question|answer)\".*?\]|db\[\".*?\]", lesson.source("converse")
+    )
+    assert len(parts) == 5
     assert [part for part in parts if part not in first_lesson] == []
 
 
