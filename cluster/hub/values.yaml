@@ -6,7 +6,7 @@ hub:
 singleuser:
   image:
     name: registry.example.org/pghc-lab # where you have pushed the image
-    tag: "0.4.0"
+    tag: "0.5.0"
   cmd: start-notebook.sh
   memory:
     guarantee: 1G

@@ -21,6 +21,7 @@ COPYING = {
     "5e271eb": "pghc.cli.copies import update",
     "dea548e": "pghc.cli.copies import update",
     "c40578d": "pghc.cli.copies import update",
+    "c38fe18": "pghc.cli.copies import update",
 }
 #: The releases whose lessons have no folders.
 without_folders = pytest.mark.parametrize("commit", ["2fb4eb7", "0808f06"], indirect=True)
@@ -101,7 +102,7 @@ def test_an_edited_start_page_stays_and_the_new_one_beside_it_is_opened_each_tim
     assert find(copy).start == start
 
 
-@pytest.mark.parametrize("commit", ["997a494", "5e271eb", "dea548e", "c40578d"], indirect=True)
+@pytest.mark.parametrize("commit", ["997a494", "5e271eb", "dea548e", "c40578d", "c38fe18"], indirect=True)
 def test_edited_lessons_stay_and_todays_version_of_each_is_there_too(copy: Path, fresh: dict[str, bytes]) -> None:
     for lesson in copy.rglob("*.ipynb"):
         edit(lesson)

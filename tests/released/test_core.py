@@ -14,7 +14,8 @@ from tests.helpers import ROOT
 from tests.helpers.release import environment
 
 RELEASES = [
-    "c40578d",
+    "c38fe18",
+    pytest.param("c40578d", marks=pytest.mark.exhaustive),
     pytest.param("dea548e", marks=pytest.mark.exhaustive),
     pytest.param("5e271eb", marks=pytest.mark.exhaustive),
     pytest.param("997a494", marks=pytest.mark.exhaustive),
@@ -57,7 +58,8 @@ def test_a_released_program_continues_a_released_chain_in_turns_with_the_release
 @pytest.mark.parametrize(
     ("release", "page"),
     [
-        ("c40578d", "README.md"),
+        ("c38fe18", "README.md"),
+        pytest.param("c40578d", "README.md", marks=pytest.mark.exhaustive),
         pytest.param("dea548e", "README.md", marks=pytest.mark.exhaustive),
         pytest.param("5e271eb", "README.md", marks=pytest.mark.exhaustive),
         pytest.param("997a494", "README.md", marks=pytest.mark.exhaustive),

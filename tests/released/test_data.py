@@ -78,7 +78,11 @@ def test_a_cluster_keeps_its_chain_and_goes_on(old: dict[str, Any], opened: Embe
 def test_a_writer_of_ones_own_still_works(released: Path, opened: Embedded, tmp_path: Path) -> None:
     """It was written against the released names: lesson 14's model solution, and later the manual's example."""
     solution = released / "notebooks/solutions/14.py"
-    code = solution.read_text() if solution.exists() else examples(released / "docs/writers.md")[-1]
+    if solution.exists():
+        code = solution.read_text()
+    else:
+        [page] = released.glob("docs/**/writers.md")
+        *_, code = (example for example in examples(page) if "class " in example)
     (tmp_path / "mine.py").write_text(code)
     name = re.findall(r"^class (\w+)", code, re.MULTILINE)[-1]
     command = ["run", "--writer", f"mine:{name}", "--clients", "1", "--seconds", "2", "--json"]

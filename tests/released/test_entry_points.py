@@ -42,7 +42,7 @@ def test_every_released_entry_point_has_a_file_that_runs(commit: str, released: 
             names.append(name)
     if commit == "0808f06":  # it promised none of its clients' processes
         names.remove("pghc.workload.beginner")
-    assert "pghc.cluster.local.processes" in names
+    assert "pghc.cluster.local.supervisor" in names
     files = json.loads(python("-c", FIND, *names).stdout)
     for name, file in files.items():
         assert file, f"python -m {name} has no file"
