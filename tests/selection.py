@@ -1,38 +1,16 @@
-"""Which tests `make test` runs, in which order all tests run, and how processes share them."""
+"""What follows from a test's marks, in which order the tests run, and how processes share them."""
 
 from collections import Counter
-from collections.abc import Iterable
 from fnmatch import fnmatch
-from itertools import chain
 from pathlib import Path
 
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
-from tests import weekly
-
 TESTS = Path(__file__).parent
 
-#: The files of `make test`. It leaves out their slow tests, those on Kubernetes, and the answers to exercises.
-ESSENTIAL = (
-    "unit/*",
-    "integration/core/test_rules.py",
-    "integration/core/test_clients.py",
-    "integration/core/test_deployment_mistakes.py",
-    "integration/writers/test_invariants.py",
-    "integration/verify/test_sql_and_python.py",
-    "integration/lab/test_anomalies.py",
-    "notebooks/test_0[1-4]_*",
-)
-
-#: The files with tests of Django, which have "django" in their own name or in that of the file.
-DJANGO = (
-    "*/test_*django*.py",
-    "integration/explore/executors/test_application.py",
-)
-
-#: These selections by markers need only some files.
-FILES = {"essential": ESSENTIAL, "essential or django": ESSENTIAL + DJANGO}
+#: These selections need only the unit tests, and the files that contain one of these marks.
+MARKS_OF_SELECTION = {"essential": ("mark.make_test",), "essential or django": ("mark.make_test", "mark.django")}
 
 #: Long files whose tests share only cheap fixtures, so that all processes may take a part.
 SPREAD = (
@@ -48,14 +26,15 @@ FIRST = ("unit/*", "kind/*")
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Every process imports every file that it collects, which takes seconds."""
-    if config.option.markexpr in FILES and collection_path.match("test_*.py"):
-        return None if _is_among(collection_path, FILES[config.option.markexpr]) else True
-    return None
+    marks = MARKS_OF_SELECTION.get(config.option.markexpr)
+    if not marks or not collection_path.match("test_*.py") or _is_unit_test(collection_path):
+        return None
+    source = collection_path.read_text()
+    return None if any(mark in source for mark in marks) else True
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]):
-    _mark_weekly(items)
     for item in items:
         _mark(item)
     yield  # pytest selects by the markers
@@ -68,33 +47,22 @@ def _is_worker(config: pytest.Config) -> bool:
 
 def _is_among(path: Path, patterns: tuple[str, ...]) -> bool:
     """A star in a pattern also stands for folders."""
-    return path.is_relative_to(TESTS) and _matches(str(path.relative_to(TESTS)), patterns)
-
-
-def _mark_weekly(items: list[pytest.Item]) -> None:
-    """Give the repetitions of tests/weekly.py their marker."""
-    repetitions = list(chain(*weekly.REPETITIONS.values()))
-    cases_before = Counter[str]()
-    for item in items:
-        name = item.nodeid.removeprefix("tests/")
-        function = name.partition("[")[0]
-        is_left_out = _matches(function, weekly.SAMPLED) and cases_before[function] % weekly.EVERY != 0
-        cases_before[function] += 1
-        if is_left_out or _matches(name, repetitions):
-            item.add_marker("exhaustive")
-
-
-def _matches(name: str, patterns: Iterable[str]) -> bool:
+    if not path.is_relative_to(TESTS):
+        return False
+    name = str(path.relative_to(TESTS))
     return any(fnmatch(name, pattern) for pattern in patterns)
+
+
+def _is_unit_test(path: Path) -> bool:
+    return _is_among(path, ("unit/*",))
 
 
 def _mark(item: pytest.Item) -> None:
     if item.get_closest_marker("exhaustive"):
         item.add_marker("slow")
-    elif _is_among(item.path, DJANGO) and "django" in item.nodeid:
-        item.add_marker("django")
-    is_long = item.get_closest_marker("slow") or item.get_closest_marker("kind") or "exercise" in item.fixturenames
-    if _is_among(item.path, ESSENTIAL) and not is_long:
+    if item.get_closest_marker("slow") or item.get_closest_marker("kind"):
+        return
+    if item.get_closest_marker("make_test") or _is_unit_test(item.path):
         item.add_marker("essential")
 
 

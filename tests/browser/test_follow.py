@@ -132,6 +132,7 @@ def test_a_click_on_an_entry_behind_a_cut_shows_that_it_came_from_the_log(tab: P
     expect(part(tab, "step")).to_contain_text("computed from ZooKeeper's log in ap-south")
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_on_a_phone_no_label_crosses_an_arrow(chromium: Browser, tmp_path: Path) -> None:
     crossed = """(label) => {
         const { x, y, width, height } = label.getBBox();

@@ -167,6 +167,7 @@ def test_the_keyboard_alone_breaks_causality_and_cuts_a_link(page: Page) -> None
     expect(page.locator('[data-part="run"]')).to_contain_text("finished,", timeout=120_000)
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_a_run_of_another_program_is_explained_and_a_second_run_is_refused(page: Page, cluster: Embedded) -> None:
     def look(crew: runs.Crew) -> None:
         seen.wait(5 * SECONDS)
@@ -191,7 +192,7 @@ def test_a_run_of_another_program_is_explained_and_a_second_run_is_refused(page:
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further state of the live page")
 def test_one_click_replaces_the_running_writer_and_a_second_tab_shows_it(
     chromium: Browser, address: str, page: Page
 ) -> None:
@@ -233,6 +234,7 @@ def told(chromium: Browser, directory: Path, **options: object) -> Iterator[tupl
         yield page, put
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_a_server_offers_only_what_is_possible_in_its_state(chromium: Browser, tmp_path: Path) -> None:
     with told(chromium, tmp_path) as (page, put):
         replica, about = "us-east-replica-1", page.locator(".inspector")
@@ -275,7 +277,7 @@ def test_a_region_can_be_lost_by_click_and_a_cut_link_offers_to_open_it(chromium
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further state of the live page")
 def test_nothing_hangs_over_the_edge_and_no_name_is_cut_at_any_width(chromium: Browser, tmp_path: Path) -> None:
     for scheme, widths in (("light", (360, 620, 830, 1280)), ("dark", (390, 720, 900, 2560))):
         with told(chromium, tmp_path, color_scheme=scheme) as (page, put):
@@ -327,6 +329,7 @@ def test_on_a_phone_waiting_appends_leave_room_for_stored_entries(chromium: Brow
         expect(page.locator('.entry[data-state="coming"]')).to_have_count(3)
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_on_a_small_laptop_the_first_screen_has_everything_and_nothing_is_behind_the_player(
     chromium: Browser, tmp_path: Path
 ) -> None:
@@ -343,6 +346,7 @@ def test_on_a_small_laptop_the_first_screen_has_everything_and_nothing_is_behind
         assert page.locator("html, .stage").evaluate_all(scrolls) == []
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_a_repair_shows_its_steps_and_its_error_stays_until_the_next_order(chromium: Browser, tmp_path: Path) -> None:
     with told(chromium, tmp_path) as (page, put):
         order = {"i": 1, "n": "heal", "g": {}}
@@ -360,6 +364,7 @@ def test_a_repair_shows_its_steps_and_its_error_stays_until_the_next_order(chrom
         expect(part(page, "error")).to_be_hidden()
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_rare_states_have_their_sentences(chromium: Browser, tmp_path: Path) -> None:
     with told(chromium, tmp_path) as (page, put):
         headline = part(page, "headline")
@@ -379,6 +384,7 @@ def test_rare_states_have_their_sentences(chromium: Browser, tmp_path: Path) -> 
         expect(part(page, "why")).to_contain_text("Also, us-east-replica-1 is paused.")
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_a_region_that_is_behind_or_stalls_and_a_silent_server_are_not_green(chromium: Browser, tmp_path: Path) -> None:
     with told(chromium, tmp_path) as (page, put):
         headline, earlier = part(page, "headline"), 1000 * time.time() - 9000
@@ -422,6 +428,7 @@ def test_the_page_asks_no_other_host_and_says_when_its_server_has_ended(chromium
     assert all(url.startswith((address.partition("#")[0], "data:")) for url in asked)
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_orders_are_answered_with_more_tabs_than_a_browser_has_connections(chromium: Browser) -> None:
     order = """() => fetch("do", {method: "POST", body: "{}", signal: AbortSignal.timeout(60000),
         headers: {authorization: `Bearer ${location.hash.slice(1)}`}}).then((answer) => answer.status)"""
@@ -588,7 +595,7 @@ def test_after_a_slow_frame_the_page_leaves_time_for_clicks_and_rests_for_two_se
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further state of the live page")
 def test_a_cut_link_holds_entries_back_and_opening_it_lets_them_through(page: Page) -> None:
     run(page, "causal")
     choose_link(page)

@@ -10,8 +10,11 @@ from playwright.sync_api import Page, expect
 from pghc.live.events import field
 from pghc.writers import NAMES
 from tests.helpers.browsing import part
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.playing import Played, play
 from tests.helpers.release import unpack
+
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
 
 EVERYWHERE = "succeeded in all regions"
 
@@ -96,7 +99,16 @@ def test_a_run_without_a_fault_is_explained_from_start_to_end(tab: Page, tmp_pat
         says(played, f"The run of {writer} has ended", why)
 
 
-@pytest.mark.parametrize(("fault", "writer"), MEANINGS)
+IN_EACH_RUN = [
+    ("slow", "naive"),
+    ("cut", "numbered"),
+    ("quorum", "locked"),
+    ("killed", "causal"),
+    ("lost", "broadcast"),
+]
+
+
+@pytest.mark.parametrize(("fault", "writer"), exhaustive_except(MEANINGS, IN_EACH_RUN, "a further pairing"))
 def test_a_fault_and_its_repair_are_explained(tab: Page, tmp_path: Path, fault: str, writer: str) -> None:
     ending, headline = FAULTS[fault]
     why, report = MEANINGS[fault, writer]
@@ -161,8 +173,8 @@ def test_a_lost_region_has_no_entry_that_its_rebuild_copies_later(tab: Page, tmp
     ("commit", "name", "headline"),
     [
         ("0808f06", "naive", "Each region counts alone, so the chain has forked"),
-        ("0808f06", "causal", "The run of causal has ended"),
-        ("2fb4eb7", "naive-none", "Each region counts alone, so the chain has forked"),
+        pytest.param("0808f06", "causal", "The run of causal has ended", marks=VARIANT),
+        pytest.param("2fb4eb7", "naive-none", "Each region counts alone, so the chain has forked", marks=VARIANT),
         ("2fb4eb7", "causal-cut", "The run of causal has ended"),
     ],
 )

@@ -63,6 +63,7 @@ def fits(page: Page, width: int) -> bool:
     return page.evaluate("document.documentElement.scrollWidth") <= width
 
 
+@pytest.mark.exhaustive("it loads every page once more")
 def test_no_page_scrolls_sideways_every_picture_is_there_and_no_other_host_is_asked(
     chromium: Browser, site: Path, base: str
 ) -> None:
@@ -95,6 +96,7 @@ def test_no_page_scrolls_sideways_every_picture_is_there_and_no_other_host_is_as
     context.close()
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_the_first_page_starts_by_itself_and_plays_what_the_visitor_chooses(chromium: Browser, base: str) -> None:
     context = chromium.new_context(viewport={"width": 1280, "height": 800})
     page = context.new_page()
@@ -121,6 +123,7 @@ def test_the_first_page_shows_its_whole_picture_and_says_how_to_install(chromium
         until("the frame has grown", lambda: frame.locator("html").evaluate("(all) => all.scrollHeight <= innerHeight"))
 
 
+@pytest.mark.exhaustive("a further state of the page")
 def test_a_recording_plays_from_a_file_too(chromium: Browser, site: Path) -> None:
     page = chromium.new_page()
     page.goto((site / "recordings/naive-none.html").as_uri())

@@ -148,7 +148,7 @@ def jupyterlab(cluster: Embedded, tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         server.wait(10)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further state of the page")
 def test_in_jupyterlab_the_widget_is_alive_and_its_buttons_work(chromium: Browser, jupyterlab: str) -> None:
     context = chromium.new_context(viewport={"width": 1600, "height": 1000})
     page = context.new_page()

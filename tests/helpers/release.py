@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from tests.helpers import ROOT
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.git import git, lacks
 from tests.released.interfaces import text
 
@@ -43,12 +44,9 @@ RELEASES = {
 }
 NEWEST, *_ = RELEASES
 
-#: For a slow test of every release: `.ci/run` takes the newest, and the weekly run takes the others.
-slow_for_each_release = pytest.mark.parametrize(
-    "commit",
-    [pytest.param(commit, marks=() if commit == NEWEST else pytest.mark.exhaustive) for commit in RELEASES],
-    indirect=True,
-    scope="module",
+#: Runs a test for each release. Only the newest is in each `.ci/run`.
+older_releases_are_exhaustive = pytest.mark.parametrize(
+    "commit", exhaustive_except(RELEASES, [NEWEST], "an older release"), indirect=True, scope="module"
 )
 
 

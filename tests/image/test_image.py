@@ -18,7 +18,9 @@ OTHERS = sorted({path.name[:2] for path in NOTEBOOKS.glob("[0-9]-*/*.ipynb")} - 
 
 
 @pytest.mark.parametrize(
-    "numbers", [IN_CI, *(pytest.param([number], marks=pytest.mark.exhaustive) for number in OTHERS)], ids="+".join
+    "numbers",
+    [IN_CI, *(pytest.param([number], marks=pytest.mark.exhaustive("a further lesson")) for number in OTHERS)],
+    ids="+".join,
 )
 def test_lessons_run_without_a_network_as_an_unknown_user_in_2_gb(image, numbers):
     program = Path(__file__).with_name("solve_lessons.py").read_text()
@@ -75,7 +77,7 @@ pghc up && nbgrader autograde 02-chain && nbgrader export && cat grades.csv
 """
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run grades outside the image")
 def test_the_image_grades_a_submission(image):
     with new_name() as name:
         said = docker("run", "--name", name, *CONFINED, image, "sh", "-c", GRADING, seconds=900)

@@ -105,7 +105,7 @@ def test_regions_are_as_far_apart_as_the_topology_says_and_a_link_is_slowed_and_
     assert all(link.delay_ms == link.nominal_ms and link.state == "open" for link in kind.links())
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare fault")
 def test_an_api_pod_that_ends_answers_or_refuses_every_request(kind: Kind) -> None:
     region = kind.topology.names[0]
     view = kind.view(region)
@@ -179,7 +179,7 @@ def test_the_pods_of_a_primary_and_of_the_leader_are_replaced_under_load_and_not
     check_nothing_lost(kind, [row for _, _, row in clients.acknowledged])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare fault")
 def test_the_first_connection_to_a_ready_pod_works_although_kube_proxy_is_late(kind: Kind) -> None:
     region = kind.topology.regions[-1]
     in_control_plane = ("exec", f"{kind.cluster}-control-plane", "bash", "-c")
@@ -202,6 +202,7 @@ def test_the_first_connection_to_a_ready_pod_works_although_kube_proxy_is_late(k
     resume.join()
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_drained_region_loses_nothing_and_a_budget_keeps_the_quorum_of_the_others(kind: Kind) -> None:
     first, *_, last = kind.topology.names
     done = run(kind, "causal", seconds=8, timeout=5, patience=3, during=lambda _: kind.drain(last))
@@ -241,7 +242,7 @@ def test_a_paused_server_goes_on_where_it_was(kind: Kind) -> None:
     assert pod == again
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare fault")
 def test_a_deleted_region_and_a_deleted_claim_get_their_volumes_back_with_the_data(kind: Kind) -> None:
     region, other, *_ = kind.topology.names
     before = append(kind.view(region))
@@ -261,7 +262,7 @@ def test_a_deleted_region_and_a_deleted_claim_get_their_volumes_back_with_the_da
             assert reader.rows("select hash from chain where zk_id = %s", before.zk_id) == [(before.hash,)]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare fault")
 def test_status_names_a_gateway_that_was_scaled_away_and_up_repairs_it_and_a_paused_machine(kind: Kind) -> None:
     first, *_, last = kind.topology.names
     kubectl(kind, "scale", "deployment", "gateway", "-n", last, "--replicas", "0")
@@ -273,6 +274,7 @@ def test_status_names_a_gateway_that_was_scaled_away_and_up_repairs_it_and_a_pau
     says(kind, lambda said: said.healthy)
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_after_a_power_cut_up_brings_every_machine_back_and_no_number_is_given_twice(kind: Kind) -> None:
     region = kind.topology.names[-1]
     before = append(kind.view(region))

@@ -160,7 +160,7 @@ def test_the_figure_is_the_same_after_a_pause(shown, seconds):
     test_the_figure_shows_the_fault_beside_its_repair(shown)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_a_student_can_stop_while_the_pod_is_away_and_run_each_step_twice(shown):
     for step in ("ordered-away", "ordered-talk", "setup"):
         shown.rerun(step)

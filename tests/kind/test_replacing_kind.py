@@ -100,7 +100,7 @@ def test_a_primary_that_is_lost_with_its_volume_under_load_is_followed(lossy: Ki
     check_nothing_lost(lossy, [row for _, _, row in clients.acknowledged])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
 def test_the_emptied_volume_of_a_primary_is_refused_and_not_initialised(lossy: Kind) -> None:
     region = lossy.topology.names[1]
     primary = lossy.view(region).primary()
@@ -127,7 +127,7 @@ def test_the_emptied_volume_of_a_primary_is_refused_and_not_initialised(lossy: K
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
 def test_a_former_primary_does_not_start_until_it_gets_its_successors_data(lossy: Kind) -> None:
     region = lossy.topology.names[0]
     former = lossy.view(region).primary()
@@ -144,7 +144,7 @@ def test_a_former_primary_does_not_start_until_it_gets_its_successors_data(lossy
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
 def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(lossy: Kind) -> None:
     region, other = lossy.topology.names[:2]
     with Appending(lossy, "causal") as clients:

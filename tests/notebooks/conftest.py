@@ -15,20 +15,15 @@ from tests.helpers.lessons_run import Lesson, in_kernel, path_of
 #: For a lesson and the first test of it.
 LESSON_SECONDS = 900
 
-#: Every lesson also runs on Kubernetes, with the exhaustive tests. This one, whose faults depend most on the backend,
-#: does so in each run of CI, beside the lesson about Kubernetes (tests/kind/test_lessons.py).
-ON_KIND_IN_CI = "03-consensus"
-
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """A lesson also runs on Kubernetes, with the marks in its file's ON_KIND. An exhaustive test must ask for that."""
     if "lesson" not in metafunc.fixturenames:
         return
     places = [pytest.param("embedded")]
-    if not metafunc.definition.get_closest_marker("exhaustive"):  # those repeat a lesson's cells
-        marks = [pytest.mark.kind]
-        if metafunc.module.LESSON != ON_KIND_IN_CI or metafunc.definition.get_closest_marker("slow"):
-            marks.append(pytest.mark.exhaustive)
-        places.append(pytest.param("kind", marks=marks))
+    exhaustive = metafunc.definition.get_closest_marker("exhaustive")
+    if not exhaustive or exhaustive.kwargs.get("also_on_kind"):
+        places.append(pytest.param("kind", marks=[pytest.mark.kind, *metafunc.module.ON_KIND]))
     metafunc.parametrize("lesson", places, indirect=True, scope="module")
 
 

@@ -3,8 +3,10 @@
 import pytest
 
 LESSON = "01-causality"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
+@pytest.mark.make_test
 def test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter(lesson):
     assert "Carol sees   Alice" in lesson.shows("calm").splitlines()[0]
     assert "Every region saw the writes in the same order" in lesson.shows("calm")
@@ -13,7 +15,7 @@ def test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_fil
     assert "Carol sees   Bob" not in lesson.shows("filtered")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     lesson.repeat("table", "calm", "slow", "graph", "filtered")
     assert "Hello!" in lesson.shows("table")
@@ -21,6 +23,7 @@ def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter(lesson)
 
 
+@pytest.mark.make_test
 def test_a_click_is_a_prediction(lesson):
     lesson.run("guess_first._answered({'new': 'question'})")
     assert lesson.value("guess_first.compare(first).right") is False

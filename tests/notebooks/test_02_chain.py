@@ -2,15 +2,20 @@
 
 import pytest
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "02-chain"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
+@pytest.mark.make_test
 def test_the_readers_writer_forks_and_the_usual_checker_and_figures_show_it(lesson):
     assert "It was: several entries with one number" in lesson.shows("race")
     assert "The chain forks at" in lesson.shows("race")
     assert "none of their writers knew of another" in lesson.shows("spacetime")
 
 
+@pytest.mark.make_test
 def test_the_query_finds_a_change_but_only_the_last_hash_reveals_a_rewritten_chain(lesson):
     honest, changed, rewritten = lesson.shows("forgery").strip().splitlines()[-3:]
     assert "[]" in honest
@@ -19,7 +24,7 @@ def test_the_query_finds_a_change_but_only_the_last_hash_reveals_a_rewritten_cha
     assert honest.split()[-1] != rewritten.split()[-1]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     by_turns = lesson.shows("by-turns").splitlines()[-3:]
     lesson.repeat("by-turns", "race", "spacetime", "forgery")
@@ -54,11 +59,13 @@ def test_the_model_solution_and_another_right_one_are_green(exercise, name, othe
     ("name", "part", "instead", "because"),
     [
         ("append", '(0, "")', '(-1, "")', "the next number is 1"),
-        ("append", "zk_id desc", "zk_id", "Your run: The chain forks at 2"),
-        ("append", "order by zk_id desc", "order by ctid desc", "Your run: The chain forks at 2"),
+        pytest.param("append", "zk_id desc", "zk_id", "Your run: The chain forks at 2", marks=FURTHER),
+        pytest.param(
+            "append", "order by zk_id desc", "order by ctid desc", "Your run: The chain forks at 2", marks=FURTHER
+        ),
         ("append", "link(number + 1,", "link(number,", "but the MD5 of '1us-east'"),
         ("verify", "lag(hash, 1, '')", "lag(hash)", "Mind NULL"),
-        ("verify", "zk_id <> previous_id + 1 or ", "", "must follow entry 3"),
+        pytest.param("verify", "zk_id <> previous_id + 1 or ", "", "must follow entry 3", marks=FURTHER),
         ("verify", "as (order by zk_id)", "as ()", "arrived backwards"),
     ],
 )

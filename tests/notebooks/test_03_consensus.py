@@ -5,26 +5,30 @@ import re
 import pytest
 
 LESSON = "03-consensus"
+ON_KIND = []  # in each run, because its faults depend most on the backend
 
 
+@pytest.mark.make_test
 def test_of_three_proposals_one_is_decided_and_all_read_it(lesson):
     [winner] = re.findall(r"(\S+) created it", lesson.shows("claim"))
     assert re.findall(r"reads (\S+)", lesson.shows("claim")) == [winner] * 3
     assert "['n-0000000000', 'n-0000000001', 'n-0000000002']" in lesson.shows("numbers")
 
 
+@pytest.mark.make_test
 def test_a_minority_gets_no_number(lesson):
     assert lesson.value("cut.served") == ["ap-south", "eu-west"]
     assert "no number was given twice" in lesson.shows("minority")
 
 
+@pytest.mark.make_test
 def test_the_numbers_pause_after_the_kill_and_continue_under_another_leader(lesson):
     assert "It was: they pause, then continue" in lesson.shows("kill")
     assert lesson.value("killed.pause[1] > killed.began")
     assert lesson.value("killed.leaders[-1][1] != leader")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("it repeats the lesson's cells", also_on_kind=True)
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     lesson.repeat("roles", "claim", "numbers", "minority", "kill", "unused")
     assert lesson.shows("roles").count("leader") == 1
@@ -34,6 +38,7 @@ def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     test_the_numbers_pause_after_the_kill_and_continue_under_another_leader(lesson)
 
 
+@pytest.mark.make_test
 @pytest.mark.parametrize(
     "use",
     ["lab.observe(lambda region: take_number(zk))", "take_number(zk)", "db.zookeeper('us-east')", "kept.execute('')"],

@@ -7,9 +7,13 @@ import pytest
 
 from tests.helpers.lessons_run import path_of
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "04-total-order"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
+@pytest.mark.make_test
 def test_a_number_alone_breaks_links_and_the_wait_mends_them(lesson):
     assert "It was: hashes that follow the wrong entry" in lesson.shows("numbered")
     assert "fork" not in lesson.value("dict(numbered.verdict.counts)")
@@ -20,12 +24,14 @@ def pages(shown):
     return re.findall(r"Carol sees (.*)", shown)
 
 
+@pytest.mark.make_test
 def test_the_answer_comes_first_until_the_regions_deliver_in_order(lesson):
     assert "It was: answer" in lesson.shows("undelivered")
     assert pages(lesson.shows("undelivered")) == ["answer", "question and answer"]
     assert pages(lesson.shows("delivered")) in (["question and answer"], ["question", "question and answer"])
 
 
+@pytest.mark.make_test
 def test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson):
     before, after = lesson.shows("package").split("After:")
     assert pages(before) == ["answer", "question and answer"]
@@ -37,6 +43,7 @@ def test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson)
     assert lesson.has_figure("package")
 
 
+@pytest.mark.make_test
 def test_the_conversation_has_the_fault_and_the_comments_of_lesson_01(lesson):
     first_lesson = "\n".join(cell.source for cell in nbformat.read(path_of("01-causality"), as_version=4).cells)
     parts = re.findall(
@@ -46,11 +53,12 @@ def test_the_conversation_has_the_fault_and_the_comments_of_lesson_01(lesson):
     assert [part for part in parts if part not in first_lesson] == []
 
 
+@pytest.mark.make_test
 def test_verify_names_the_changed_row(lesson):
     assert "Invalid: entry 2 on " in lesson.shows("change")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a variant of a cell")
 @pytest.mark.parametrize("change", ["update comment set body = 'Bye!'", "delete from chain where zk_id = 3"])
 def test_verify_misses_what_the_text_says(lesson, change):
     code = re.sub(r"CHANGE = .*", f'CHANGE = "{change}"', lesson.source("change"))
@@ -58,7 +66,7 @@ def test_verify_misses_what_the_text_says(lesson, change):
     assert lesson.value("verdict.valid") is True
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     lesson.repeat("numbered", "too-early", "ordered", "undelivered", "delivered", "package", "change")
     assert "wrote entry" in lesson.shows("too-early")
@@ -80,12 +88,14 @@ with lab.database(order.SCHEMA + order.TRIGGER) as db:
 """
 
 
+@pytest.mark.make_test
 def test_the_readers_file_orders_writes_without_the_notebook(lesson):
     assert "pghc" not in lesson.value("open('order.py').read()")
     lesson.run(FROM_THE_FILE)
     assert lesson.value("taken_home.verdict.valid") is True
 
 
+@pytest.mark.make_test
 def test_a_file_that_the_reader_has_changed_is_kept(lesson):
     lesson.run("open('order.py', 'a').write('# mine')")
     assert "Saved as order2.py" in lesson.rerun("file")
@@ -128,7 +138,7 @@ def append(connection, zk, node_id):
 """
 
 
-@pytest.mark.parametrize("timeout", [1, pytest.param(600, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("timeout", [1, pytest.param(600, marks=FURTHER)])
 def test_a_writer_that_already_waits_is_told_that_it_is_ahead(exercise, timeout):
     said = exercise.answer("numbered", exercise.solution("wait") + WAITS_ALREADY.replace("TIMEOUT", str(timeout)))
     assert "you are one step ahead: that is the next exercise" in said
@@ -142,22 +152,26 @@ COUNTS_ON = 'connection.execute("select count(*) + 1 from chain").fetchone()[0]'
     ("name", "part", "instead", "because"),
     [
         ("numbered", "= take_number(zk)", f"= {COUNTS_ON}", "not from ZooKeeper"),
-        ("numbered", "[number, node_id, link(number,", f"[n := {COUNTS_ON}, node_id, link(n,", "wrote entry 4"),
+        pytest.param(
+            "numbered",
+            "[number, node_id, link(number,",
+            f"[n := {COUNTS_ON}, node_id, link(n,",
+            "wrote entry 4",
+            marks=FURTHER,
+        ),
         ("wait", GIVES_UP, 'return ""', "Your run: The chain breaks at 4"),
         pytest.param(
             "wait",
             "time.monotonic() + timeout",
             "time.monotonic() + 4",
             "before it arrived",
-            marks=pytest.mark.exhaustive,
+            marks=FURTHER,
         ),
-        pytest.param(
-            "wait", "zk_id = %s", "zk_id >= %s order by zk_id", "exactly that entry", marks=pytest.mark.exhaustive
-        ),
-        pytest.param("wait", "time.monotonic() < deadline", "True", "you still waited", marks=pytest.mark.exhaustive),
+        pytest.param("wait", "zk_id = %s", "zk_id >= %s order by zk_id", "exactly that entry", marks=FURTHER),
+        pytest.param("wait", "time.monotonic() < deadline", "True", "you still waited", marks=FURTHER),
         ("deliver", "new.zk_id = 1 or ", "", "the first entry has no predecessor"),
-        ("deliver", "- 1)", "- 1);", "Leave out the final semicolon"),
-        ("deliver", "zk_id = new.zk_id - 1", "zk_id < new.zk_id", "entry 2 is missing"),
+        pytest.param("deliver", "- 1)", "- 1);", "Leave out the final semicolon", marks=FURTHER),
+        pytest.param("deliver", "zk_id = new.zk_id - 1", "zk_id < new.zk_id", "entry 2 is missing", marks=FURTHER),
     ],
 )
 def test_a_typical_mistake_is_red_for_its_reason(exercise, name, part, instead, because):

@@ -5,6 +5,8 @@ import pytest
 from pghc import Lab, checks
 from tests.helpers.lessons_run import NOTEBOOKS
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 MODEL = (NOTEBOOKS / "solutions/05-write.py").read_text()
 #: Waits inside its transaction, and lets Postgres compute the hash.
 IN_SQL = '''
@@ -42,20 +44,23 @@ def test_the_model_solution_and_another_right_one_are_green(cluster, answer):
     ("answer", "because"),
     [
         pytest.param(MODEL.replace(WAIT, LAST), "You wrote without it", id="the last entry"),
-        pytest.param(MODEL.replace(WAIT, f"time.sleep(7) or {LAST}"), "You wrote without it", id="a fixed pause"),
-        pytest.param(GOES_ON, "never write after a timeout", id="goes on"),
+        pytest.param(
+            MODEL.replace(WAIT, f"time.sleep(7) or {LAST}"), "You wrote without it", id="a fixed pause", marks=FURTHER
+        ),
+        pytest.param(GOES_ON, "never write after a timeout", id="goes on", marks=FURTHER),
         pytest.param(MODEL.replace(TOGETHER, "if True:"), "separately", id="two transactions"),
         pytest.param(
             MODEL.replace(COMMENT, "").replace(TOGETHER, f"{TOGETHER}\n        {COMMENT}"),
             "the entry must be your first insert",
             id="the comment first",
+            marks=FURTHER,
         ),
-        pytest.param(MODEL.replace("[body, region]", "[region, body]"), "lacks the row", id="swapped columns"),
-        pytest.param(MODEL.replace("region, previous)])", "region, '')])"), "but the MD5 of", id="no previous hash"),
-        pytest.param(MODEL.replace("+ 60", "+ 1"), "in place of waiting", id="gives up"),
         pytest.param(
-            MODEL.replace("number > 1", "True"), "has no predecessor", id="entry 0", marks=pytest.mark.exhaustive
+            MODEL.replace("[body, region]", "[region, body]"), "lacks the row", id="swapped columns", marks=FURTHER
         ),
+        pytest.param(MODEL.replace("region, previous)])", "region, '')])"), "but the MD5 of", id="no previous hash"),
+        pytest.param(MODEL.replace("+ 60", "+ 1"), "in place of waiting", id="gives up", marks=FURTHER),
+        pytest.param(MODEL.replace("number > 1", "True"), "has no predecessor", id="entry 0", marks=FURTHER),
     ],
 )
 def test_a_typical_mistake_is_red_for_its_reason(cluster, answer, because):

@@ -7,7 +7,10 @@ import pytest
 from pghc import checks
 from tests.helpers.lessons_run import Lesson
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "06-many-masters"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: By cell, what the three regions show in the end, with plain replication and in order.
 ENDS = {
@@ -58,10 +61,10 @@ def test_a_like_that_inserts_a_row_of_its_own_is_green(lesson: Lesson) -> None:
     ("sql", "reason"),
     [
         ("lock table tally; update tally set likes = likes + 1", "regions differ.*share no locks"),
+        pytest.param("insert into tally select count(*), 1 from tally", "replication stops", marks=FURTHER),
         pytest.param(
-            "insert into tally select count(*), 1 from tally", "replication stops", marks=pytest.mark.exhaustive
+            "insert into tally values ('mine', 1)", "like number 2 fails: duplicate key.*needs a new id", marks=FURTHER
         ),
-        ("insert into tally values ('mine', 1)", "like number 2 fails: duplicate key.*needs a new id"),
         ("insert into tally (likes) select sum(likes) + 1 from tally", "gives 3 after like number 2"),
     ],
     ids=["a lock", "a counted id", "a fixed id", "the total"],
@@ -95,14 +98,16 @@ def test_the_least_list_is_green_in_any_order(lesson: Lesson) -> None:
     ("names", "reason"),
     [
         ("list(TRANSACTIONS)", "you order everything. `browse`"),
+        pytest.param("['buy', 'reprice', 'ask', 'answer', 'like']", "more than it needs. `like`", marks=FURTHER),
         pytest.param(
-            "['buy', 'reprice', 'ask', 'answer', 'like']", "more than it needs. `like`", marks=pytest.mark.exhaustive
+            "['buy', 'ask', 'answer']",
+            r"buy \+ reprice: regions differ.*You order `buy`, but it waits only",
+            marks=FURTHER,
         ),
-        ("['buy', 'ask', 'answer']", r"buy \+ reprice: regions differ.*You order `buy`, but it waits only"),
         pytest.param(
             "['buy', 'reprice']",
             r"ask \+ answer: a reader is misled.*Causal order would be enough",
-            marks=pytest.mark.exhaustive,
+            marks=FURTHER,
         ),
         ("'buy, reprice'", "a list of names"),
         ("['sell']", "no transaction 'sell'"),

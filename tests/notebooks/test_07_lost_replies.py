@@ -5,6 +5,7 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "07-lost-replies"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Every attempt creates a node, and only the first node of each request counts
 FIRST_NODE_COUNTS = """
@@ -101,12 +102,14 @@ def test_right_sequencers_are_green(lesson: Lesson) -> None:
 @pytest.mark.parametrize(
     ("code", "complaint", "trial"),
     [
-        pytest.param(ONLY_THE_LAST, "One request has two numbers", "gets", marks=pytest.mark.exhaustive),
+        pytest.param(
+            ONLY_THE_LAST, "One request has two numbers", "gets", marks=pytest.mark.exhaustive("a further wrong answer")
+        ),
         pytest.param(
             LOOK_THEN_CREATE,
             "One request has two numbers",
             "is paused after zk.get_children",
-            marks=pytest.mark.exhaustive,
+            marks=pytest.mark.exhaustive("a further wrong answer"),
         ),
         (BLIND_RETRY, "No request has number", "loses the reply of zk.create"),
     ],
@@ -119,7 +122,7 @@ def test_a_wrong_sequencer_is_red_with_its_run(lesson: Lesson, code: str, compla
     assert "Your run:" in said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further wrong answer")
 def test_a_write_without_the_version_is_red(lesson: Lesson) -> None:
     said = lesson.mistake("take-number", ", version=stat.version", "")
     assert said.startswith(("RED: Two requests have one number", "RED: One request has two numbers")), said
@@ -166,6 +169,7 @@ def test_a_sequencer_in_python_variables_is_red(lesson: Lesson) -> None:
     assert "changes nothing in ZooKeeper" in lesson.answer("take-number", IN_MEMORY)
 
 
+@pytest.mark.exhaustive("an older release", also_on_kind=True)
 def test_the_check_of_the_released_lesson_also_retries_an_old_request(lesson: Lesson) -> None:
     lesson.run(FIRST_NODE_COUNTS)
     lesson.run("""

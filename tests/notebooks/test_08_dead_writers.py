@@ -5,6 +5,7 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "08-dead-writers"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 INSERT = 'primaries[owner].execute("insert into chain values (%s, %s, %s) on conflict do nothing", entry)'
 
@@ -71,10 +72,20 @@ def test_right_answers_are_green(lesson: Lesson, exercise_name: str, other: str)
     [
         ("primaries[owner]", "primaries[node_id]", "wakes up and commits, too"),
         pytest.param(
-            INSERT, f"for owner in [node_id, owner]: {INSERT}", "replication has stopped", marks=pytest.mark.exhaustive
+            INSERT,
+            f"for owner in [node_id, owner]: {INSERT}",
+            "replication has stopped",
+            marks=pytest.mark.exhaustive("a further wrong answer"),
         ),
-        pytest.param(" on conflict do nothing", "", "raised UniqueViolation", marks=pytest.mark.exhaustive),
-        pytest.param("{owner}{previous}", "{owner}", "links to the hash", marks=pytest.mark.exhaustive),
+        pytest.param(
+            " on conflict do nothing",
+            "",
+            "raised UniqueViolation",
+            marks=pytest.mark.exhaustive("a further wrong answer"),
+        ),
+        pytest.param(
+            "{owner}{previous}", "{owner}", "links to the hash", marks=pytest.mark.exhaustive("a further wrong answer")
+        ),
     ],
     ids=["own primary", "several primaries", "the owner was faster", "no link"],
 )

@@ -6,6 +6,7 @@ from pghc.lab.checks.capstone import SKIP_COPIES
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "10-capstone"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Without a transaction: each writer records the request of an entry before it inserts the row
 HELPING = """
@@ -98,7 +99,7 @@ def test_the_model_solution_is_green(lesson: Lesson) -> None:
     assert said.startswith("GREEN"), said
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further right answer", also_on_kind=True)
 def test_a_writer_that_needs_no_transaction_is_green(lesson: Lesson) -> None:
     said = lesson.answer("append", HELPING)
     assert said.startswith("GREEN"), said
@@ -115,8 +116,10 @@ def test_the_first_try_is_red_and_its_fork_is_drawn(lesson: Lesson) -> None:
     ("code", "stage", "complaint"),
     [
         (TWO_STEPS, 3, "No request has number"),
-        pytest.param(LOCK_ALONE, 4, "Its session expires", marks=pytest.mark.exhaustive),
-        pytest.param(ONE_LIST, 5, "bytes with ZooKeeper at first", marks=pytest.mark.exhaustive),
+        pytest.param(LOCK_ALONE, 4, "Its session expires", marks=pytest.mark.exhaustive("a further wrong answer")),
+        pytest.param(
+            ONE_LIST, 5, "bytes with ZooKeeper at first", marks=pytest.mark.exhaustive("a further wrong answer")
+        ),
     ],
     ids=["two steps", "a lock alone", "one list"],
 )

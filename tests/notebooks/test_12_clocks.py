@@ -6,7 +6,10 @@ import pytest
 
 from tests.helpers.lessons_run import Lesson
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "12-clocks"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 COUNTERS = """
 from collections import Counter
@@ -134,13 +137,27 @@ def test_the_model_condition_and_the_rule_of_the_textbooks_are_green(exercise: L
     ("sql", "reason"),
     [
         (f"not exists (select from clock where writes < {COUNT})", "must not wait for itself"),
-        (f"not exists (select from clock where region <> new.region and writes <> {COUNT})", "may be ahead"),
-        (f"exists (select from clock where region <> new.region and writes >= {COUNT})", "Every region's count"),
+        pytest.param(
+            f"not exists (select from clock where region <> new.region and writes <> {COUNT})",
+            "may be ahead",
+            marks=FURTHER,
+        ),
+        pytest.param(
+            f"exists (select from clock where region <> new.region and writes >= {COUNT})",
+            "Every region's count",
+            marks=FURTHER,
+        ),
         (f"select sum(writes) + 1 >= sum({COUNT}) from clock", "count by count"),
         ("select writes + 1 = new.writes from clock where region = new.region", "answer without its question"),
-        ("select bool_and(region = new.region or writes::text >= new.stamp ->> region) from clock", "as numbers"),
-        (f"select writes >= {COUNT} from clock where region = 'us-east'", "the same for all regions"),
-        (f"writes >= {COUNT}", "only inside a query"),
+        pytest.param(
+            "select bool_and(region = new.region or writes::text >= new.stamp ->> region) from clock",
+            "as numbers",
+            marks=FURTHER,
+        ),
+        pytest.param(
+            f"select writes >= {COUNT} from clock where region = 'us-east'", "the same for all regions", marks=FURTHER
+        ),
+        pytest.param(f"writes >= {COUNT}", "only inside a query", marks=FURTHER),
     ],
     ids=["itself", "equal", "any region", "sums", "only FIFO", "text", "only Alice", "no query"],
 )

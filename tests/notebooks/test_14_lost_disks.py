@@ -7,7 +7,10 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 from tests.helpers.waiting import until
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "14-lost-disks"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 ONE_NODE_PER_PAYER = """
 def pay(connection, zk, payer):
@@ -75,11 +78,13 @@ def test_right_answers_are_green(exercise: Lesson) -> None:
     ("part", "instead", "reason"),
     [
         (RESTORED, f'{RESTORED}; zk.delete(f"/log/{{name}}")', r"was acknowledged.*The promoted replica has \[\]"),
-        ('zk.sync("/log")', "pass", "'alice' was acknowledged.*us-east lags"),
-        (" on conflict do nothing", "", "raised UniqueViolation"),
+        pytest.param('zk.sync("/log")', "pass", "'alice' was acknowledged.*us-east lags", marks=FURTHER),
+        pytest.param(" on conflict do nothing", "", "raised UniqueViolation", marks=FURTHER),
         ("sequence=True", "sequence=True, ephemeral=True", "was acknowledged.*session in eu-west expires"),
-        (LOG, f"with suppress(ConnectionLoss): {LOG}", "'guest1' was acknowledged.*loses the request"),
-        ("payer.decode()", "name", "who has never paid"),
+        pytest.param(
+            LOG, f"with suppress(ConnectionLoss): {LOG}", "'guest1' was acknowledged.*loses the request", marks=FURTHER
+        ),
+        pytest.param("payer.decode()", "name", "who has never paid", marks=FURTHER),
     ],
     ids=["early truncation", "no sync", "a second insert", "ephemeral", "an ignored error", "another payer"],
 )

@@ -7,7 +7,10 @@ import pytest
 
 from tests.helpers.lessons_run import Lesson
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "15-raft"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Right answers that differ from the model solutions. The last one commits more than Raft does, and safely.
 OTHERS = {
@@ -100,15 +103,15 @@ def test_a_number_takes_about_as_long_as_one_from_zookeeper(lesson: Lesson) -> N
     ("exercise_name", "part", "instead", "said"),
     [
         ("vote", "last_term, len(log)", "last_term", LOST),
-        ("vote", "last_term, len(log)", "len(log), last_term", LOST),
-        ("vote", "rank(theirs) >=", "rank(theirs) >", "Liveness is broken"),
+        pytest.param("vote", "last_term, len(log)", "len(log), last_term", LOST, marks=FURTHER),
+        pytest.param("vote", "rank(theirs) >=", "rank(theirs) >", "Liveness is broken", marks=FURTHER),
         ("vote", " if log else 0", "", "For mine = [], theirs = [] your answer raised IndexError"),
-        ("receive", "before > 0 and", "False and", LOST),
-        ("receive", "return log[:before] + entries", "return log + entries", LOST),
+        pytest.param("receive", "before > 0 and", "False and", LOST, marks=FURTHER),
+        pytest.param("receive", "return log[:before] + entries", "return log + entries", LOST, marks=FURTHER),
         ("receive", "len(log) < before", "len(log) != before", "You refuse too much"),
         ("commit", "log[count - 1]", "log[-1]", LOST),
-        ("commit", "sorted(copies)[1]", "max(copies)", LOST),
-        ("commit", "sorted(copies)[1]", "min(copies)", "You commit too little"),
+        pytest.param("commit", "sorted(copies)[1]", "max(copies)", LOST, marks=FURTHER),
+        pytest.param("commit", "sorted(copies)[1]", "min(copies)", "You commit too little", marks=FURTHER),
     ],
     ids=[
         "only the last term",
@@ -136,7 +139,7 @@ def test_other_right_rules_are_green_and_run_in_the_servers(lesson: Lesson) -> N
     assert "It was: more than 2." in lesson.rerun("lost-answer")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_each_experiment_can_be_repeated_after_the_end(lesson: Lesson) -> None:
     for code in OTHERS.values():
         lesson.run(code)

@@ -6,6 +6,7 @@ from tests.helpers.lessons_run import Lesson
 from tests.helpers.raft_mistakes import PINGS
 
 LESSON = "16-simulation"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
 def test_only_the_simulation_catches_a_forgotten_vote(lesson: Lesson) -> None:
@@ -45,13 +46,13 @@ def test_a_model_in_place_of_an_answer_stays_grey(lesson: Lesson) -> None:
     assert lesson.rerun("check-quorum").startswith("GREY")
 
 
-@pytest.mark.parametrize("name", ["invariant", pytest.param("quorum", marks=pytest.mark.exhaustive), "read"])
+@pytest.mark.parametrize("name", ["invariant", "quorum", "read"])
 def test_the_model_solution_is_green(lesson: Lesson, name: str) -> None:
     said = lesson.answer(name, lesson.solution(name))
     assert said.startswith("GREEN"), said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further right answer")
 def test_a_read_without_an_entry_runs_on_the_real_servers(lesson: Lesson) -> None:
     lesson.run(PINGS.replace("Pinging", "Reading"))
     reads_as_the_text_says(lesson.rerun("real-reads"))

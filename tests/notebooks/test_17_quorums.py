@@ -6,7 +6,10 @@ import pytest
 
 from tests.helpers.lessons_run import Lesson
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "17-quorums"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 ALL_ORDERS = """
 from itertools import combinations, permutations
@@ -87,7 +90,7 @@ def test_the_read_with_repair_is_green(exercise: Lesson):
     assert exercise.answer("read", exercise.solution("read")).startswith("GREEN")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further right answer")
 def test_a_read_that_always_writes_back_is_green(exercise: Lesson):
     assert exercise.mistake("read", "rows[0] != rows[1]", "True").startswith("GREEN")
 
@@ -96,22 +99,26 @@ def test_a_read_that_always_writes_back_is_green(exercise: Lesson):
     ("part", "instead", "reason"),
     [
         (WRITE_BACK, "pass", "not linearizable.*Zoe asks"),
-        (WRITE_BACK, "quorum(STORE, [newest[0] + 1, 'reader', newest[2]])", "not linearizable"),
-        (
+        pytest.param(
+            WRITE_BACK, "quorum(STORE, [newest[0] + 1, 'reader', newest[2]])", "not linearizable", marks=FURTHER
+        ),
+        pytest.param(
             WRITE_BACK,
             "quorum('update register set (counter, writer, value) = (%s, %s, %s)', newest)",
             "not linearizable",
+            marks=FURTHER,
         ),
         (WRITE_BACK, "return read(quorum)", "has sent 12 statements"),
-        (WRITE_BACK, f"{WRITE_BACK}; newest = max(quorum(LOAD))", "not linearizable"),
-        (
+        pytest.param(WRITE_BACK, f"{WRITE_BACK}; newest = max(quorum(LOAD))", "not linearizable", marks=FURTHER),
+        pytest.param(
             WRITE_BACK,
             "from threading import Thread; Thread(target=quorum, args=[STORE, newest]).start()",
             "not linearizable",
+            marks=FURTHER,
         ),
         ("rows[0] != rows[1]", "rows[0][2] != rows[1][2]", "not linearizable"),
-        ("newest[2]", "newest", "Return only the value"),
-        ("max(rows)", "max(rows, key=lambda row: row[0])", "not linearizable"),
+        pytest.param("newest[2]", "newest", "Return only the value", marks=FURTHER),
+        pytest.param("max(rows)", "max(rows, key=lambda row: row[0])", "not linearizable", marks=FURTHER),
     ],
     ids=[
         "no repair",

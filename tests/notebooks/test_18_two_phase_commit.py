@@ -6,7 +6,10 @@ import pytest
 
 from tests.helpers.lessons_run import Lesson
 
+FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
+
 LESSON = "18-two-phase-commit"
+ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 CREATE = "zk.create(path, proposal.encode())"
 PROPOSE = 'zk.create(f"/{transaction_id}", b"abort")'
@@ -66,7 +69,7 @@ def test_the_model_solution_is_green(exercise: Lesson, name):
     assert said.startswith("GREEN"), said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further right answer")
 def test_a_recovery_from_the_lessons_own_functions_is_green(lesson: Lesson):
     assert lesson.answer("recover", WITH_THE_LESSONS_FUNCTIONS).startswith("GREEN")
 
@@ -75,15 +78,25 @@ def test_a_recovery_from_the_lessons_own_functions_is_green(lesson: Lesson):
     ("part", "instead", "reason"),
     [
         ("return decision.decode()", "return proposal", "two decisions: first 'commit', then 'abort'"),
-        ("return decision.decode()", "return decision", "returns b'commit' instead of the text"),
-        (CREATE, "zk.create(path, proposal.encode(), ephemeral=True)", "two decisions.*session in eu-west expires"),
+        pytest.param(
+            "return decision.decode()", "return decision", "returns b'commit' instead of the text", marks=FURTHER
+        ),
+        pytest.param(
+            CREATE,
+            "zk.create(path, proposal.encode(), ephemeral=True)",
+            "two decisions.*session in eu-west expires",
+            marks=FURTHER,
+        ),
         (CREATE, "zk.create(path); zk.set(path, proposal.encode())", "returns '' instead.*is paused after zk.create"),
-        (
+        pytest.param(
             "except NodeExistsError:",
             "except ConnectionLoss:\n        return 'abort'\n    except NodeExistsError:",
             "loses the reply",
+            marks=FURTHER,
         ),
-        ('f"/{transaction_id}"', 'f"/of-{transaction_id}"', "the node /transfer-.* does not exist"),
+        pytest.param(
+            'f"/{transaction_id}"', 'f"/of-{transaction_id}"', "the node /transfer-.* does not exist", marks=FURTHER
+        ),
         (CREATE, f"proposal = 'abort'; {CREATE}", "'abort', which no client has proposed"),
     ],
     ids=["its own proposal", "bytes", "ephemeral", "two steps", "abort after an error", "another node", "never commit"],
@@ -98,7 +111,7 @@ def test_a_recovery_that_does_not_fence_a_slow_coordinator_loses_money(exercise:
     assert re.match("RED: Money has disappeared.*The coordinator was only slow", said, re.DOTALL), said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further wrong answer")
 def test_a_recovery_that_looks_before_it_proposes_is_overtaken_by_the_coordinator(exercise: Lesson):
     said = exercise.answer("recover", LOOKING_FIRST)
     assert re.match("RED: Money has disappeared.*finds no node.*is paused after zk.exists", said, re.DOTALL), said
@@ -108,11 +121,20 @@ def test_a_recovery_that_looks_before_it_proposes_is_overtaken_by_the_coordinato
     ("part", "instead", "reason"),
     [
         (PROPOSE, PROPOSE.replace("abort", "commit"), "Money has appeared.*The coordinator dies"),
-        (LEARN, f'{LEARN}; zk.delete(f"/{{transaction_id}}")', "Money has disappeared.*zk.delete"),
-        (LEARN, 'decision = b"abort"', "Money has disappeared.*raises NodeExistsError"),
+        pytest.param(
+            LEARN, f'{LEARN}; zk.delete(f"/{{transaction_id}}")', "Money has disappeared.*zk.delete", marks=FURTHER
+        ),
+        pytest.param(LEARN, 'decision = b"abort"', "Money has disappeared.*raises NodeExistsError", marks=FURTHER),
         ("in_doubt.fetchall()", "in_doubt.fetchmany(1)", "is still prepared in us-east"),
-        ("suppress(UndefinedObject, ", "suppress(", "raised UndefinedObject.*is paused after"),
-        (PROPOSE, PROPOSE.replace(")", ", ephemeral=True)"), "Money has disappeared.*session in eu-west expires"),
+        pytest.param(
+            "suppress(UndefinedObject, ", "suppress(", "raised UndefinedObject.*is paused after", marks=FURTHER
+        ),
+        pytest.param(
+            PROPOSE,
+            PROPOSE.replace(")", ", ephemeral=True)"),
+            "Money has disappeared.*session in eu-west expires",
+            marks=FURTHER,
+        ),
     ],
     ids=["proposing commit", "deleting the node", "always abort", "only the first", "a rival", "ephemeral"],
 )

@@ -100,7 +100,7 @@ def test_an_interrupted_fault_is_healed(kernels: list[Kernel], cluster: Embedded
     assert {link.state for link in cluster.links()} == {"open"}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare misstep")
 def test_a_kernel_that_is_restarted_amid_a_fault_finds_a_whole_cluster_after_its_first_cell(
     kernels: list[Kernel], cluster: Embedded
 ) -> None:
@@ -114,7 +114,7 @@ def test_a_kernel_that_is_restarted_amid_a_fault_finds_a_whole_cluster_after_its
     assert "zk_id=1" in kernels[0].run("lab.append('eu-west')")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare misstep")
 def test_without_its_cluster_a_lesson_says_what_to_do_and_its_first_cell_does_it(
     kernels: list[Kernel], cluster: Embedded
 ) -> None:

@@ -11,7 +11,9 @@ from tests.released import checkers
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", ["today", pytest.param("5e271eb", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize(
+    "version", ["today", pytest.param("5e271eb", marks=pytest.mark.exhaustive("it runs only released code"))]
+)
 @pytest.mark.parametrize("program", checkers.PROGRAMS)
 def test_a_released_program_gets_its_answers(program, version, cluster, files_of, tmp_path):
     tree = ROOT if version == "today" else files_of(version)

@@ -15,10 +15,10 @@ from tests.helpers.release import environment
 
 RELEASES = [
     "c38fe18",
-    pytest.param("c40578d", marks=pytest.mark.exhaustive),
-    pytest.param("dea548e", marks=pytest.mark.exhaustive),
-    pytest.param("5e271eb", marks=pytest.mark.exhaustive),
-    pytest.param("997a494", marks=pytest.mark.exhaustive),
+    pytest.param("c40578d", marks=pytest.mark.exhaustive("an older release")),
+    pytest.param("dea548e", marks=pytest.mark.exhaustive("an older release")),
+    pytest.param("5e271eb", marks=pytest.mark.exhaustive("an older release")),
+    pytest.param("997a494", marks=pytest.mark.exhaustive("an older release")),
 ]
 ACCOUNT = """
 create table account (id int primary key, balance int check (balance >= 0));
@@ -59,11 +59,11 @@ def test_a_released_program_continues_a_released_chain_in_turns_with_the_release
     ("release", "page"),
     [
         ("c38fe18", "README.md"),
-        pytest.param("c40578d", "README.md", marks=pytest.mark.exhaustive),
-        pytest.param("dea548e", "README.md", marks=pytest.mark.exhaustive),
-        pytest.param("5e271eb", "README.md", marks=pytest.mark.exhaustive),
-        pytest.param("997a494", "README.md", marks=pytest.mark.exhaustive),
-        pytest.param("997a494", "docs/python.md", marks=pytest.mark.exhaustive),
+        pytest.param("c40578d", "README.md", marks=pytest.mark.exhaustive("an older release")),
+        pytest.param("dea548e", "README.md", marks=pytest.mark.exhaustive("an older release")),
+        pytest.param("5e271eb", "README.md", marks=pytest.mark.exhaustive("an older release")),
+        pytest.param("997a494", "README.md", marks=pytest.mark.exhaustive("an older release")),
+        pytest.param("997a494", "docs/python.md", marks=pytest.mark.exhaustive("an older release")),
     ],
 )
 def test_the_released_example_prints_what_its_page_said(cluster, files_of, release, page):

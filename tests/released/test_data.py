@@ -16,10 +16,14 @@ import pytest
 from pghc.cluster.local.embedded import Embedded
 from pghc.verify.audit import audit_regions
 from tests.helpers import ROOT
-from tests.helpers.release import environment, examples, pghc, slow_for_each_release
+from tests.helpers.release import environment, examples, older_releases_are_exhaustive, pghc
 from tests.helpers.waiting import until
 
-pytestmark = [pytest.mark.slow, slow_for_each_release, pytest.mark.timeout(900)]  # a test may include the set-up
+pytestmark = [
+    pytest.mark.slow,
+    older_releases_are_exhaustive,
+    pytest.mark.timeout(900),
+]  # a test may include the set-up
 
 
 @pytest.fixture(scope="module")
@@ -139,7 +143,7 @@ FAULTS = (
 )
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run has these faults on a new cluster")
 def test_commands_break_and_heal_a_cluster_and_nothing_acknowledged_is_lost(opened: Embedded) -> None:
     for fault in FAULTS:
         assert "healed" in pghc(ROOT, opened.directory, "fault", *fault.split(), "--seconds", "0.1")

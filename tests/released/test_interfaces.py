@@ -16,7 +16,7 @@ import pytest
 from pghc.api.settings import Settings
 from pghc.cluster.local.embedded import Embedded
 from tests.helpers import ROOT
-from tests.helpers.release import RELEASES, ask, list_of, slow_for_each_release
+from tests.helpers.release import RELEASES, ask, list_of, older_releases_are_exhaustive
 from tests.released.interfaces import is_public_module, operations
 
 KNOWN: dict[str, Any] = {commit: json.loads(list_of(commit).read_text()) for commit in RELEASES}
@@ -35,7 +35,7 @@ def today(commit: str) -> dict[str, Any]:
     return ask(ROOT, "keeps", str(list_of(commit)))
 
 
-@pytest.mark.exhaustive  # it runs only released code
+@pytest.mark.exhaustive("it runs only released code")
 def test_the_list_is_that_of_the_released_code(commit: str, released: Path, known: dict[str, Any]) -> None:
     assert ask(released, "offers", *RELEASES[commit]) == known
 
@@ -113,6 +113,7 @@ class Comparison:
                 yield f"{where}: needs {name!r}"
 
 
+@older_releases_are_exhaustive
 def test_every_released_name_can_be_imported_and_used_as_before(known: dict[str, Any], today: dict[str, Any]) -> None:
     compare = Comparison(known, today)
     names = today["names"]
@@ -142,8 +143,7 @@ NOT_KEPT_OF_0808F06 = {
 }
 
 
-@pytest.mark.slow
-@slow_for_each_release
+@pytest.mark.exhaustive("it imports every module of the release; each run compares with the list of its names")
 def test_the_released_code_has_no_name_or_attribute_that_was_dropped_unnoticed(
     commit: str, released: Path, tmp_path: Path
 ) -> None:
@@ -160,10 +160,12 @@ def test_the_released_code_has_no_name_or_attribute_that_was_dropped_unnoticed(
 # The command line
 
 
+@older_releases_are_exhaustive
 def test_every_released_option_is_accepted(today: dict[str, Any]) -> None:
     assert today["refused"] == {}
 
 
+@older_releases_are_exhaustive
 def test_commands_without_a_cluster_end_as_before(known: dict[str, Any], today: dict[str, Any]) -> None:
     assert today["exit_codes"] == known["exit_codes"]
 
@@ -171,6 +173,7 @@ def test_commands_without_a_cluster_end_as_before(known: dict[str, Any], today: 
 # HTTP and the environment
 
 
+@older_releases_are_exhaustive
 def test_every_released_request_is_answered_with_the_same_fields(
     known: dict[str, Any], running_cluster: Embedded
 ) -> None:
@@ -201,6 +204,7 @@ API = {
 }
 
 
+@older_releases_are_exhaustive
 def test_every_released_environment_variable_is_read(known: dict[str, Any], today: dict[str, Any]) -> None:
     assert {*known["variables"]} <= {*today["variables"], *API}
 

@@ -31,7 +31,7 @@ def lessons() -> Iterator[object]:
             on_kind = file.name.startswith(ON_KIND)
             marks = [pytest.mark.kind if on_kind else pytest.mark.slow]
             if on_kind or release != NEWEST or file.parent.name != "1-core":
-                marks.append(pytest.mark.exhaustive)
+                marks.append(pytest.mark.exhaustive("an older release"))
             backend = "running_kind" if on_kind else "running_cluster"
             yield pytest.param(release, file, backend, marks=marks, id=f"{release}-{file.stem}")
 

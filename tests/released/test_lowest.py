@@ -10,7 +10,7 @@ import pytest
 from tests.helpers import ROOT
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it installs all packages once more")
 @pytest.mark.timeout(1500)
 def test_released_interfaces_work_with_the_lowest_version_of_each_dependency() -> None:
     with TemporaryDirectory(prefix="pghc-lowest-") as venv:

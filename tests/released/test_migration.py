@@ -69,6 +69,7 @@ def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Pat
         shutil.rmtree(older_data(directory), ignore_errors=True)
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_an_older_cluster_that_still_runs_is_left_alone(tmp_path: Path) -> None:
     """Its supervisor holds the lock in the directory."""
     (tmp_path / "cluster.json").write_text('{"format": 1, "replicator_password": ""}')

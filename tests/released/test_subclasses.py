@@ -57,7 +57,7 @@ def test_the_overrides_of_a_subclass_are_called(name: str, view: View) -> None:
     assert overridden(ROOT, name, view) >= CALLED[name]
 
 
-@pytest.mark.exhaustive  # it runs only released code
+@pytest.mark.exhaustive("it runs only released code")
 @pytest.mark.parametrize("name", NAMES)
 def test_the_first_release_called_the_same_overrides(name: str, view: View, files_of: Callable[[str], Path]) -> None:
     assert overridden(files_of("0808f06"), name, view) >= CALLED[name]

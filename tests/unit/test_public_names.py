@@ -151,7 +151,7 @@ for use in "from pghc import predict", "lab.status", "lab.sql('us-east', '')", "
     assert all(line.endswith("-m pip install 'pghc[lab]'`") for line in said)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("it runs mypy once more")
 def test_mypy_knows_the_type_of_an_exported_name_and_refuses_a_misspelt_one() -> None:
     program = "from pghc import Lab, Lap, link\nreveal_type(Lab.attach())\nreveal_type(link(1, 'a', ''))"
     command = [sys.executable, "-m", "mypy", "--config-file=", "--follow-imports=silent", "--strict", "-c", program]

@@ -376,6 +376,7 @@ def test_without_a_quorum_appends_are_refused_for_certain_and_reads_go_on(
         assert store.entry(key) is None
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_retry_is_answered_after_the_entries_before_it_have_arrived(
     cluster: Embedded, urls: dict[str, str], client: httpx.Client
 ) -> None:
@@ -414,7 +415,13 @@ def test_an_append_whose_primary_stops_in_between_is_indefinite_and_its_key_find
     assert len({row.text for row in rows}) == 1
 
 
-@pytest.mark.parametrize(("chain", "writer"), [("locked", "causal"), ("naive", "broadcast")])
+@pytest.mark.parametrize(
+    ("chain", "writer"),
+    [
+        ("locked", "causal"),
+        pytest.param("naive", "broadcast", marks=pytest.mark.exhaustive("a further pair of orderings")),
+    ],
+)
 def test_a_node_whose_writer_orders_otherwise_than_the_chain_refuses_and_names_both_orderings(
     cluster: Embedded, urls: dict[str, str], client: httpx.Client, chain: str, writer: str
 ) -> None:
@@ -484,6 +491,7 @@ def test_a_node_that_is_told_to_end_answers_every_open_request_and_ends_within_s
         assert first.status_code != 200 or first.json() == second.json()
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_cluster_s_node_serves_with_the_writer_of_its_configuration(
     cluster: Embedded, urls: dict[str, str], client: httpx.Client
 ) -> None:
@@ -582,7 +590,7 @@ def acquaint(client: httpx.Client, url: str) -> None:
     assert once_there(client, f"{url}/chain/recent", 1_000_000).status_code == 409
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a long random search")
 def test_schemathesis_finds_nothing(urls: dict[str, str], client: httpx.Client, tmp_path: Path) -> None:
     acquaint(client, urls["us-east"])
     url = f"{urls['us-east']}/openapi.json"

@@ -350,7 +350,7 @@ def test_a_run_that_continues_is_valid_although_an_earlier_writer_left_an_entry_
     assert "Valid" in pghc("run", "--clients", "1", "--seconds", "1", "--continue")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare fault")
 def test_a_run_does_not_continue_a_chain_that_is_half_begun_until_up_has_repaired_it(
     pghc: Pghc, cluster: Embedded
 ) -> None:
@@ -457,6 +457,7 @@ def small(tmp_path: Path) -> str:
     return str(tmp_path / "small.toml")
 
 
+@pytest.mark.exhaustive("a neighbouring test shows this in another way")
 def test_after_lose_promote_and_rebuild_the_cluster_is_whole_and_has_its_entry(nowhere: Pghc, small: str) -> None:
     try:
         nowhere("up", "--topology", small)
@@ -471,7 +472,7 @@ def test_after_lose_promote_and_rebuild_the_cluster_is_whole_and_has_its_entry(n
         nowhere.run("down", "--purge")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a long measurement")
 def test_the_bench_compares_writers_and_alternatives_from_any_directory(tmp_path: Path, small: str) -> None:
     options = ["--quick", "--seconds", "0.5", "--topology", small, "--json", "bench.json"]
     command = [sys.executable, "-m", "pghc", "bench", *options]
@@ -507,7 +508,8 @@ def test_status_blames_a_cut_link_and_no_server(pghc: Pghc, cluster: Embedded) -
         assert eventually(lambda: "Not every link is open" in pghc.run("status").stdout)
 
 
-@pytest.mark.parametrize("how", [pytest.param("cut off", marks=pytest.mark.exhaustive), "killed"])
+@pytest.mark.exhaustive("a rare condition of the servers")
+@pytest.mark.parametrize("how", [pytest.param("cut off", marks=pytest.mark.exhaustive("a rare fault")), "killed"])
 def test_a_run_whose_region_is_away_in_the_end_could_not_tell_and_says_why(
     pghc: Pghc, cluster: Embedded, history: Path, how: str
 ) -> None:
@@ -541,8 +543,8 @@ def test_a_run_whose_region_is_away_in_the_end_could_not_tell_and_says_why(
     ("who", "readings"),
     [
         ("no client", 2),
-        pytest.param("no client, again and again", ENDS + 1, marks=pytest.mark.exhaustive),
-        pytest.param("another", 2, marks=pytest.mark.exhaustive),
+        pytest.param("no client, again and again", ENDS + 1, marks=pytest.mark.exhaustive("a rare fault")),
+        pytest.param("another", 2, marks=pytest.mark.exhaustive("a rare fault")),
     ],
 )
 def test_an_append_that_comes_while_the_regions_are_read_is_no_loss_where_it_came_later(

@@ -64,13 +64,13 @@ def test_the_demo_refuses_a_directory_that_exists(tmp_path: Path) -> None:
     assert (tmp_path / "precious").read_text() == "mine"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a rare condition of the servers")
 @pytest.mark.parametrize(
     ("number", "code"),
     [
         (signal.SIGINT, 130),
-        pytest.param(signal.SIGTERM, 143, marks=pytest.mark.exhaustive),
-        pytest.param(signal.SIGKILL, -9, marks=pytest.mark.exhaustive),
+        pytest.param(signal.SIGTERM, 143, marks=pytest.mark.exhaustive("a further signal")),
+        pytest.param(signal.SIGKILL, -9, marks=pytest.mark.exhaustive("a further signal")),
     ],
 )
 def test_a_demo_that_is_ended_early_leaves_no_process(tmp_path: Path, number: signal.Signals, code: int) -> None:

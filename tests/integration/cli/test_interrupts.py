@@ -120,7 +120,11 @@ def moments(command: str, longest: float) -> Iterator[tuple[float, float]]:
 
 @pytest.mark.timeout(60 * MOMENTS + 120)
 @pytest.mark.parametrize(
-    "command", [pytest.param(each, marks=() if each in SHORT else pytest.mark.exhaustive) for each in COMMANDS]
+    "command",
+    [
+        pytest.param(each, marks=() if each in SHORT else pytest.mark.exhaustive("a further interrupt"))
+        for each in COMMANDS
+    ],
 )
 def test_a_command_that_is_interrupted_twice_leaves_nothing_and_the_next_one_works(
     command: str, cluster: Embedded, tmp_path: Path
@@ -139,7 +143,7 @@ def test_a_command_that_is_interrupted_twice_leaves_nothing_and_the_next_one_wor
         assert following.returncode == 0, f"{about}\nthen: {following.stdout}{following.stderr}"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further interrupt")
 @pytest.mark.timeout(120 * MOMENTS + 120)
 @pytest.mark.parametrize("command", REPLACING)
 def test_a_server_whose_replacement_is_interrupted_twice_is_back_after_up_and_nothing_is_lost(
@@ -164,7 +168,7 @@ def test_a_server_whose_replacement_is_interrupted_twice_is_back_after_up_and_no
 
 @pytest.mark.slow
 @pytest.mark.timeout(120 * MOMENTS + 120)
-@pytest.mark.parametrize("command", ["up", pytest.param(LAB, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("command", ["up", pytest.param(LAB, marks=pytest.mark.exhaustive("a further interrupt"))])
 def test_a_command_with_a_cluster_of_its_own_that_is_interrupted_twice_leaves_no_cluster(
     command: str, tmp_path: Path
 ) -> None:

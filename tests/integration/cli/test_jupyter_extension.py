@@ -87,6 +87,7 @@ def directory(tmp_path_factory):
     Embedded(place).down(purge=True)
 
 
+@pytest.mark.exhaustive("it starts Jupyter once more")
 def test_the_extension_is_off_until_it_is_turned_on(tmp_path, directory):
     with jupyter(tmp_path, directory, "") as server:
         assert server.client.get("/").headers["location"].startswith("/lab?")
@@ -94,7 +95,7 @@ def test_the_extension_is_off_until_it_is_turned_on(tmp_path, directory):
     assert not any(directory.iterdir())
 
 
-@pytest.mark.parametrize("starter", ["server", pytest.param("kernel", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("starter", ["server", pytest.param("kernel", marks=pytest.mark.exhaustive("a rare start"))])
 def test_a_hubs_cluster_has_a_token_outlives_each_kernel_and_ends_with_the_killed_server(tmp_path, directory, starter):
     cluster = Embedded(directory)
     with jupyter(tmp_path, directory, TURNED_ON, JUPYTERHUB_API_TOKEN="as-under-a-hub") as server:
@@ -138,6 +139,7 @@ def test_a_widget_is_loaded_while_its_kernel_has_it_and_the_users_settings_stay(
     assert cluster.status().healthy, "a cluster that ran already keeps its owner"
 
 
+@pytest.mark.exhaustive("it starts Jupyter once more")
 def test_pghc_lab_prints_an_address_that_opens_if_the_user_has_a_password(tmp_path, cluster):
     env = environment(tmp_path, cluster.directory)
     (tmp_path / ".jupyter").mkdir()

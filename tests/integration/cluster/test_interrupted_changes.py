@@ -35,7 +35,7 @@ from tests.helpers.appending import check_nothing_lost
 from tests.helpers.replacing import data_of, followers
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.exhaustive("a second fault during a repair is rare")
 
 
 def views_of(backend: Embedded) -> list[View]:

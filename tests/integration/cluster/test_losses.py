@@ -33,7 +33,7 @@ from tests.helpers.waiting import until
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("writer", ["causal", pytest.param("broadcast", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("writer", ["causal", "broadcast"])
 def test_a_primary_that_is_lost_under_load_is_followed_and_no_acknowledged_append_is_lost(
     lossy: Embedded, writer: str
 ) -> None:
@@ -150,7 +150,7 @@ def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(
 
 
 @pytest.mark.parametrize("role", ["primary", "replica"])
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_cluster_starts_with_a_databases_data_deleted_and_says_what_is_to_be_done(lossy: Embedded, role: str) -> None:
     region = lossy.topology.region(lossy.topology.names[1])
     primary = lossy.view(region.name).primary()
@@ -173,7 +173,7 @@ def test_a_cluster_starts_with_a_databases_data_deleted_and_says_what_is_to_be_d
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_the_cluster_starts_again_whichever_zookeeper_server_has_lost_its_data(lossy: Embedded) -> None:
     with open_writer("causal", lossy.view(lossy.topology.names[0])) as writer:
         rows = [writer.append(new_request_id(), 60)]
@@ -185,6 +185,7 @@ def test_the_cluster_starts_again_whichever_zookeeper_server_has_lost_its_data(l
     check_nothing_lost(lossy, rows)
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_an_emptied_zookeeper_server_elects_nobody(lossy: Embedded) -> None:
     one, two, three = (region.zookeeper for region in lossy.topology.regions)
     lossy.kill(one)
@@ -202,7 +203,7 @@ def test_an_emptied_zookeeper_server_elects_nobody(lossy: Embedded) -> None:
     until("all is well", lambda: lossy.status().healthy)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_reader_that_is_too_far_behind_is_given_up_and_made_good_for(lossy: Embedded) -> None:
     here, there = followers(lossy)
     view = lossy.view(here)
@@ -235,7 +236,7 @@ def test_a_reader_that_is_too_far_behind_is_given_up_and_made_good_for(lossy: Em
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_restarted_replica_is_judged_by_all_its_files_however_slowly_it_replays_them(lossy):
     region = lossy.topology.region(lossy.topology.names[0])
     view = lossy.view(region.name)
@@ -262,7 +263,7 @@ def test_a_restarted_replica_is_judged_by_all_its_files_however_slowly_it_replay
         delay_replay("default")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_replica_whose_replay_is_paused_replays_what_it_has_before_it_is_promoted(lossy: Embedded) -> None:
     """It has received what the region has reported for that, and needs nothing of the log."""
     region = lossy.topology.region(lossy.topology.names[0])
@@ -285,7 +286,7 @@ def test_a_replica_whose_replay_is_paused_replays_what_it_has_before_it_is_promo
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_replica_that_has_more_log_than_its_new_primary_is_copied_by_up(lossy: Embedded) -> None:
     with open_writer("causal", lossy.view(lossy.topology.names[0])) as writer:
         rows = [writer.append(new_request_id(), 60)]
@@ -297,7 +298,7 @@ def test_a_replica_that_has_more_log_than_its_new_primary_is_copied_by_up(lossy:
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_more_log_of_a_former_primary_is_not_farther_than_that_of_its_successor(
     lossy: Embedded,
 ) -> None:
@@ -318,7 +319,7 @@ def test_more_log_of_a_former_primary_is_not_farther_than_that_of_its_successor(
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_who_was_away_while_two_others_were_promoted_is_neither_farther_nor_a_follower(
     lossy: Embedded,
 ) -> None:
@@ -379,7 +380,7 @@ def promote_the_one_behind(lossy: Embedded, megabytes: int) -> tuple[str, str, s
     return lost, ahead, behind
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_region_whose_last_replica_was_too_far_behind_comes_back_from_another_region(lossy: Embedded) -> None:
     region = lossy.topology.region(lossy.topology.names[-1])
     view = lossy.view(region.name)
@@ -402,7 +403,7 @@ def test_a_region_whose_last_replica_was_too_far_behind_comes_back_from_another_
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_new_primary_reads_nothing_of_its_own_region(lossy: Embedded) -> None:
     """As a copy of another region's primary would that was promoted before it took part."""
     view = lossy.view(lossy.topology.names[0])
@@ -415,7 +416,7 @@ def test_a_new_primary_reads_nothing_of_its_own_region(lossy: Embedded) -> None:
         assert not value(connection, "select true from pg_subscription where subname = %s", own)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_two_who_rebuild_one_server_at_once_leave_a_whole_one(lossy: Embedded) -> None:
     replica = lossy.topology.regions[0].databases[-1]
     with ThreadPoolExecutor(2) as pool:
@@ -447,7 +448,7 @@ def written(view: View, replica: str) -> int:
         return int(reader.rows("select (pg_last_wal_replay_lsn() - '0/0')::bigint")[0][0])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_what_a_new_primary_appends_before_the_others_read_from_it_reaches_them(
     lossy: Embedded, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -472,7 +473,7 @@ def test_what_a_new_primary_appends_before_the_others_read_from_it_reaches_them(
 
 
 @pytest.mark.parametrize("away", ["killed", "paused"])
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_region_that_was_away_during_a_promotion_joins_when_it_is_back(lossy: Embedded, away: str) -> None:
     region, other = lossy.topology.names[:2]
     with open_writer("causal", lossy.view(region)) as writer:
@@ -497,7 +498,7 @@ def test_a_region_that_was_away_during_a_promotion_joins_when_it_is_back(lossy: 
 
 
 @pytest.mark.parametrize("how", ["up", "promote"])
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_promotion_that_ends_before_the_primary_works_says_so_and_goes_on_where_it_ended(
     lossy: Embedded, monkeypatch: pytest.MonkeyPatch, how: str
 ) -> None:
@@ -541,7 +542,7 @@ def test_up_names_a_table_that_is_missing(lossy: Embedded) -> None:
     lossy.up()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_whoever_is_needed_and_does_not_answer_is_named(lossy: Embedded) -> None:
     region, other = lossy.topology.regions[:2]
     primary = lossy.view(region.name).primary()
@@ -567,7 +568,7 @@ def test_what_a_block_loses_is_back_afterwards(lossy: Embedded) -> None:
     until("all is well", lambda: lossy.status().healthy)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_status_says_which_server_is_being_rebuilt(lossy: Embedded) -> None:
     region = lossy.topology.regions[0]
     primary = lossy.view(region.name).primary()  # an earlier test may have promoted a replica
@@ -581,7 +582,7 @@ def test_status_says_which_server_is_being_rebuilt(lossy: Embedded) -> None:
     assert now(lossy, replica).state == "running"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a loss under a rare condition")
 def test_a_lesson_begins_with_every_server_in_its_first_role_whatever_was_lost_before(lossy: Embedded) -> None:
     region, other = lossy.topology.names[:2]
     lossy.promote(region)

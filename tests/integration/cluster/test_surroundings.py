@@ -68,7 +68,7 @@ def pghc(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_cluster_lives_amid_nasty_variables_and_in_a_directory_of_any_name(place: Path) -> None:
     """With a mask that takes everything away, few open files, and a module in the way where one works."""
     (place / "topology.toml").write_text(TOPOLOGY)
@@ -84,7 +84,7 @@ def test_a_cluster_lives_amid_nasty_variables_and_in_a_directory_of_any_name(pla
     assert not (place / NAME).exists()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a rare condition of the servers")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may become another user")
 def test_a_container_user_without_a_name_or_a_home_has_a_cluster(place: Path) -> None:
     """As in a container that was started with ``--user 12345``, or on OpenShift."""

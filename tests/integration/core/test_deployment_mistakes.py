@@ -18,6 +18,8 @@ from pghc.core.connections import insert
 from pghc.lab.database import Database
 from tests.helpers.waiting import until
 
+pytestmark = pytest.mark.make_test
+
 US, EU, AP = "us-east", "eu-west", "ap-south"
 SCHEMA = """
 create table note (id uuid primary key default gen_random_uuid(), spare int not null default 0);

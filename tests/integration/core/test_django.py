@@ -148,10 +148,12 @@ def project(servers, operator):
     return project
 
 
+@pytest.mark.django
 def test_the_manual_and_the_module_for_django_have_the_same_transaction():
     assert ORDERED_RECIPE.split("def ordered(writer):")[1] in DJANGO_MODULE
 
 
+@pytest.mark.django
 def test_the_recipe_migrates_a_new_django_project_with_its_data_and_content_types(project, operator):
     [(_, title, bought)] = everywhere(operator, "select code, title, bought::text from library_volume")
     assert (title, bought) == ("Untitled", "2024-03-01")
@@ -173,6 +175,7 @@ def schema_of(servers, port, database):
     return [line for line in done.stdout.splitlines() if not re.match(r"\\|--|$| +(START WITH|INCREMENT BY) ", line)]
 
 
+@pytest.mark.django
 def test_the_recipe_gives_the_schema_rows_and_permissions_of_manage_py(project, servers, operator, stack):
     def manage_py():
         done = project.run(MANAGE_PY)
@@ -204,6 +207,7 @@ def test_the_recipe_gives_the_schema_rows_and_permissions_of_manage_py(project, 
         assert everywhere(operator, in_order) == reference.execute(in_order).fetchall() != []
 
 
+@pytest.mark.django
 def test_a_newer_django_gets_a_warning_before_anything_changes(project, operator):
     entries = "select count(*) from chain"
     before = operator.run(EU, entries)[0][0]
@@ -212,6 +216,7 @@ def test_a_newer_django_gets_a_warning_before_anything_changes(project, operator
     assert operator.run(EU, entries) == [(before + 1,)]
 
 
+@pytest.mark.exhaustive("a neighbouring test shows this in another way")
 def test_django_migrations_that_cannot_run_are_refused_and_change_nothing(project, operator, stack):
     adding = 'migrations.AddField("Volume", "added", models.TextField(null=True))'
     stack.callback(project.write("0002_mine", f'{adding}, RemoveIndexConcurrently("Volume", "old")').unlink)
@@ -230,6 +235,7 @@ def test_django_migrations_that_cannot_run_are_refused_and_change_nothing(projec
     assert is_unchanged(operator)
 
 
+@pytest.mark.django
 def test_a_django_migration_that_stops_midway_continues_without_repeating_a_part(project, operator):
     start = 'migrations.AddField("Volume", "price", models.IntegerField(default=5)), migrations.RunPython(to_cents)'
     ddl = "'alter table library_volume alter price type int using price + 1'"
@@ -291,6 +297,7 @@ except IntegrityError:
 """
 
 
+@pytest.mark.django
 def test_ordered_commits_at_the_end_of_its_block_or_not_at_all(project, operator):
     table = (
         "set role librarian; create table ticket (id uuid primary key default gen_random_uuid(), home text not null)"

@@ -8,7 +8,12 @@ from benchmarks.transfers import trial
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    "seed", [1, pytest.param(2, marks=pytest.mark.exhaustive), pytest.param(3, marks=pytest.mark.exhaustive)]
+    "seed",
+    [
+        1,
+        pytest.param(2, marks=pytest.mark.exhaustive("a further seed")),
+        pytest.param(3, marks=pytest.mark.exhaustive("a further seed")),
+    ],
 )
 def test_transfers_under_random_faults_happen_once_and_readers_see_right_balances(cluster, seed):
     done = trial(cluster, seed)

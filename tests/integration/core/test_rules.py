@@ -22,6 +22,8 @@ from pghc.faults.injection import Faults
 from pghc.lab.database import Database
 from tests.helpers.waiting import until
 
+pytestmark = pytest.mark.make_test
+
 US, EU, AP = "us-east", "eu-west", "ap-south"
 SCHEMA = """
 create table note (says text primary key, seen bigint);

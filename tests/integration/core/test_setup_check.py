@@ -24,6 +24,7 @@ from pghc import core
 from pghc._host.server_programs import find_tools
 from pghc.core import check_setup
 from tests.helpers import ROOT
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.clusters import free_ports
 from tests.helpers.waiting import eventually, until
 
@@ -487,7 +488,24 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize("name", CASES)
+IN_EACH_RUN = [
+    "a disabled subscription",
+    "a missing subscription",
+    "a column list",
+    "an unlogged table",
+    "a deferrable key",
+    "a table on one primary",
+    "an expression index on one primary",
+    "a narrower column",
+    "another function",
+    "a function in a domain",
+    "forced row-level security",
+    "the chain's trigger disabled",
+    "a copied id",
+]
+
+
+@pytest.mark.parametrize("name", exhaustive_except(CASES, IN_EACH_RUN, "a further mistake in a set-up"))
 def test_the_check_names_a_problem_and_its_repair_works(mesh, name):
     case = CASES[name]
     mesh.begin(case.schema, case.publication)

@@ -72,7 +72,9 @@ def test_a_wrong_schema_is_named_with_its_line(tmp_path, temporary):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.parametrize(
+    "number", [signal.SIGINT, pytest.param(signal.SIGKILL, marks=pytest.mark.exhaustive("a further signal"))]
+)
 def test_the_server_ends_with_the_command(tmp_path, temporary, number):
     (tmp_path / "all.sql").write_text("-- name: sleep\nselect pg_sleep(600);")
     arguments = [*COMMAND, tmp_path / "all.sql", "--timeout=600"]
@@ -110,7 +112,7 @@ def test_a_function_that_hangs_ends_at_the_time_out():
         released.set()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_what_is_safe_as_marked_stays_equal_under_load(cluster):
     ordered, rounds = ["withdraw", "visit"], 10
     result = explore(SCHEMA, BANK, ordered=ordered, timeout=120)

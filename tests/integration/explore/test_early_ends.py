@@ -69,7 +69,7 @@ def test_a_signal_gives_the_findings_so_far_and_nothing_runs_anywhere(tmp_path, 
     assert not re.search(r"Anywhere|`|>\s*- ", page)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("each run has a signal and the crash of a server")
 def test_a_signal_during_the_migration_gives_a_report(tmp_path, temporary):
     (tmp_path / "explore.toml").write_text('migrate = "touch began; sleep 600"\n[operations]\na = "true"\nb = "true"')
     with running(temporary, tmp_path / "explore.toml", "--all") as (command, out, _):
@@ -107,7 +107,7 @@ def test_a_closed_standard_error_does_not_lose_the_report(tmp_path):
         assert "count + count" in command.stdout.read()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("each run has a signal and the crash of a server")
 def test_in_python_an_error_carries_the_findings_so_far():
     with pytest.raises(BadInput, match=r"'wrong' .*cannot run") as caught:
         explore(SCHEMA, {"count": COUNT, "wrong": "select nonsense"}, timeout=60)

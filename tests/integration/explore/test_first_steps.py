@@ -75,6 +75,7 @@ def test_a_terminal_is_asked_before_any_command_runs(tmp_path):
     assert not (tmp_path / "ran").exists()
 
 
+@pytest.mark.exhaustive("a further variant of explore")
 def test_other_databases_are_named_and_no_page_has_the_password(monkeypatch, caplog):
     monkeypatch.setenv("READ_DATABASE_URL", ELSEWHERE["DIRECT_URL"])
     passwords = []

@@ -4,6 +4,7 @@ import pytest
 
 from benchmarks.oracle.comparison import compare, judge_plan, judge_quotas, started
 from benchmarks.oracle.forms import FORMS
+from tests.helpers.cases import exhaustive_except
 
 #: In this program, one conflict shows only in a stored number, and one only in an answer.
 SEED = 7210
@@ -15,13 +16,17 @@ def regions():
         yield regions
 
 
-@pytest.mark.parametrize("form", FORMS)
+IN_EACH_RUN = ["sql", "frame", "sql-hash"]
+
+
+@pytest.mark.parametrize("form", exhaustive_except(FORMS, IN_EACH_RUN, "a further form of the same programs"))
 def test_explore_agrees_with_the_model(regions, form):
     compared = list(compare(regions, form, SEED, count=3))
     assert [pair for pair in compared if pair.is_wrong] == []
     assert {pair.said == "safe" for pair in compared} == {True, False}
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_pair_that_is_unsafe_within_six_steps_is_found_or_assumed(regions):
     fates = set(judge_plan(regions, "sql", seed=5))
     assert "found later" in fates

@@ -122,7 +122,7 @@ def test_a_slow_link_slows_one_direction(cluster: Embedded) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare fault")
 def test_replication_logs_in_again_over_a_link_that_takes_six_seconds(cluster: Embedded) -> None:
     receiver = "select max(pid) from pg_stat_subscription where subname = 'from_us_east' and received_lsn is not null"
     faults = Faults(cluster)

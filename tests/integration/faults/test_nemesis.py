@@ -16,8 +16,8 @@ SECONDS = 12.0
     [
         ("causal", 0),
         ("broadcast", 1),
-        pytest.param("causal+broadcast", 2, marks=pytest.mark.exhaustive),
-        pytest.param("causal/broadcast", 3, marks=pytest.mark.exhaustive),
+        pytest.param("causal+broadcast", 2, marks=pytest.mark.exhaustive("a mix of both writers")),
+        pytest.param("causal/broadcast", 3, marks=pytest.mark.exhaustive("a mix of both writers")),
     ],
 )
 def test_exact_writers_lose_double_and_reorder_nothing_under_random_faults(
@@ -29,7 +29,7 @@ def test_exact_writers_lose_double_and_reorder_nothing_under_random_faults(
     assert not done.stuck, f"regions differ after the run\n{done}"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("this writer gives no guarantee")
 def test_numbers_alone_are_caught_under_the_same_faults(cluster: Backend) -> None:
     done = trial(cluster, "numbered", 0, SECONDS, clients=2, reads=0.3)
     assert done.verdict.valid is False, str(done)

@@ -17,7 +17,10 @@ from pghc.explore._input import sources
 from pghc.explore._model.products import PRODUCTS
 from pghc.lab.database import Database
 from tests.helpers import ROOT
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.waiting import until
+
+pytestmark = pytest.mark.make_test
 
 PAGE = (ROOT / "docs/explore/anomalies.md").read_text()
 EXPERIMENTS = {
@@ -149,8 +152,11 @@ def test_the_writer_keeps_the_regions_equal(cluster, title):
         assert db.differences() == []
 
 
+IN_EACH_RUN = ["An answer before its question", "A lost update"]
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("title", EXPERIMENTS)
+@pytest.mark.parametrize("title", exhaustive_except(EXPERIMENTS, IN_EACH_RUN, "a further variant of explore"))
 def test_explore_agrees_with_the_table_and_its_story_can_be_replayed(cluster, title):
     schema, transactions = as_input(title)
     (case,) = explore(schema, transactions, together=True, timeout=120).cases
@@ -175,9 +181,13 @@ def test_explore_agrees_with_the_table_and_its_story_can_be_replayed(cluster, ti
             assert (row.values in with_text) == bool(is_first + dict(state).get(row, 0)), str(case.story)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 @pytest.mark.parametrize(
-    "product", [pytest.param(name, marks=() if name == "pglogical" else pytest.mark.exhaustive) for name in PRODUCTS]
+    "product",
+    [
+        pytest.param(name, marks=() if name == "pglogical" else pytest.mark.exhaustive("a further product"))
+        for name in PRODUCTS
+    ],
 )
 def test_explore_agrees_with_the_column_of_last_writer_wins(product):
     schemas, plans, stated_findings = [], {}, {}

@@ -154,7 +154,7 @@ def test_a_replica_that_is_down_does_not_make_close_fail(cluster, db):
     assert traces(cluster) == set()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_without_a_quorum_close_says_what_is_left_and_another_call_drops_it(cluster, db):
     db.zookeeper(US)
     faults = Faults(cluster)
@@ -340,7 +340,7 @@ def test_a_database_waits_for_room_while_other_programs_have_it(cluster, db, mon
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("lost", [f"{EU}-primary", EU])
+@pytest.mark.parametrize("lost", [f"{EU}-primary", pytest.param(EU, marks=pytest.mark.exhaustive("a larger loss"))])
 def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer_replicates(lossy, lost):
     lab = Lab(lossy)
     lab.restore()

@@ -54,7 +54,7 @@ def works(lab):
 
 @pytest.mark.parametrize(
     ("statement", "named"),
-    [*COMMON.items(), *(pytest.param(*each, marks=pytest.mark.exhaustive) for each in RARE.items())],
+    [*COMMON.items(), *(pytest.param(*each, marks=pytest.mark.exhaustive("a rare change")) for each in RARE.items())],
 )
 def test_up_names_a_change_and_a_new_chain_undoes_it(cluster, views, statement, named):
     lab = Lab(cluster)
@@ -86,7 +86,7 @@ def test_a_view_of_the_user_is_named_and_not_dropped_and_the_chain_can_be_read_m
         lab.begin_chain()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a rare change")
 def test_the_first_cell_repairs_a_cluster_that_was_stopped_without_its_tables(lossy):
     for region in lossy.topology.names:
         view = lossy.view(region)

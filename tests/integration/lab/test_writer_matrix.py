@@ -22,6 +22,7 @@ from pghc.workload.chains import begin_chain
 from pghc.workload.runs import Crew, Run, run
 from pghc.writers import NAMES, open_writer, writer_class
 from tests.helpers import ROOT
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -55,7 +56,7 @@ def test_the_matrix_has_all_writers() -> None:
     assert set(ROWS) == set(NAMES)
 
 
-@pytest.mark.parametrize("writer", NAMES)
+@pytest.mark.parametrize("writer", exhaustive_except(NAMES, ["naive", "causal"], "a further row of the matrix"))
 def test_forks_and_broken_links_come_where_the_matrix_says(cluster: Embedded, writer: str) -> None:
     kinds = run(cluster, writer, clients=2, seconds=3).verdict.counts
     assert ("fork" in kinds) == said(writer, 0), kinds
@@ -64,7 +65,7 @@ def test_forks_and_broken_links_come_where_the_matrix_says(cluster: Embedded, wr
 
 
 @pytest.mark.parametrize("writer", ["numbered", "locked"])
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it waits for sessions to expire")
 def test_a_death_leaves_a_gap_or_stops_the_others_where_the_matrix_says(cluster: Embedded, writer: str) -> None:
     missing, longest, for_long = set[int](), 0.0, SESSION_SECONDS - 1.5
     for step in writer_class(writer).steps:
@@ -105,7 +106,7 @@ def no_rows_from(region: str, view: View) -> Iterator[None]:
             turn("enable")
 
 
-@pytest.mark.parametrize("writer", NAMES)
+@pytest.mark.parametrize("writer", exhaustive_except(NAMES, ["naive", "causal"], "a further row of the matrix"))
 def test_one_request_in_two_regions_stands_twice_where_the_matrix_says(cluster: Embedded, writer: str) -> None:
     views, request = [cluster.view(name) for name in ("us-east", "eu-west")], str(uuid4())
     begin_chain([cluster.view(name) for name in cluster.topology.names], writer_class(writer).ordering)

@@ -46,7 +46,7 @@ def outcome(writer: Writer, timeout: float = 9.0) -> Row | PghcError:
         return error
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 @pytest.mark.parametrize("kind", [Causal])
 def test_what_somebody_put_beside_the_segments_stops_nobody(
     views: dict[str, View], stack: ExitStack, kind: type[Causal | Broadcast]
@@ -65,7 +65,7 @@ def test_what_somebody_put_beside_the_segments_stops_nobody(
         writer.sequencer.client.delete("/pghc/log/notes")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 def test_what_somebody_put_among_the_entries_does_not_hold_up_truncation(
     views: dict[str, View], stack: ExitStack
 ) -> None:
@@ -79,7 +79,7 @@ def test_what_somebody_put_among_the_entries_does_not_hold_up_truncation(
     chains.begin_chain(list(views.values()))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 def test_what_somebody_wrote_over_a_region_s_report_is_replaced_by_its_next_one(views: dict[str, View]) -> None:
     """Meanwhile the region counts as one that needs all of the log."""
     with Sequencer(next(iter(views.values()))) as sequencer:
@@ -113,7 +113,7 @@ def test_what_somebody_put_among_the_entries_is_void_for_everybody(
     assert sequencer.take(Entry("us-east-primary", ())) == end + 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 @pytest.mark.parametrize("kind", ["causal"])
 def test_what_somebody_named_like_an_entry_to_come_is_none_for_whoever_reads_it_late(
     views: dict[str, View], stack: ExitStack, kind: str
@@ -132,7 +132,7 @@ def test_what_somebody_named_like_an_entry_to_come_is_none_for_whoever_reads_it_
     assert len(set(map(tuple, settled_chains({"one": one, "other": other}).values()))) == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 def test_what_somebody_put_into_a_segment_after_its_end_has_no_position(
     views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -178,7 +178,7 @@ def test_an_entry_that_somebody_deleted_is_not_taken_for_void(views: dict[str, V
     chains.begin_chain(list(views.values()))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 @pytest.mark.parametrize("kind", [Causal])
 def test_where_an_entry_was_deleted_before_all_had_it_an_append_is_refused_and_says_why(
     views: dict[str, View], stack: ExitStack, monkeypatch: pytest.MonkeyPatch, kind: type[Causal | Broadcast]
@@ -200,7 +200,7 @@ def test_where_an_entry_was_deleted_before_all_had_it_an_append_is_refused_and_s
     assert isinstance(outcome(writer), Row)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("other programs rarely write into the log")
 def test_regions_make_the_same_of_an_entry_however_deep_it_is_nested(views: dict[str, View], stack: ExitStack) -> None:
     kinds = zip(["causal", "broadcast", "causal"], views.values(), strict=True)
     writers = [stack.enter_context(open_writer(name, view)) for name, view in kinds]

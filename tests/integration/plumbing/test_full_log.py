@@ -31,7 +31,7 @@ def zookeepers(cluster: Embedded) -> dict[str, int | None]:
     return {node.name: node.pid for node in cluster.status().nodes if node.role == "zookeeper"}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("filling the log takes long")
 def test_a_flood_while_a_region_is_away_is_held_and_refused_before_zookeeper_is_in_danger(cluster: Embedded) -> None:
     """Without a bound two of three ZooKeeper servers died of memory after 44 MB, in 45 s on a machine of its own."""
     before, sizes, refusals = zookeepers(cluster), list[int](), list[PghcError]()

@@ -93,6 +93,7 @@ def test_what_a_teacher_changed_is_left(course: Path) -> None:
     assert read(changed) == notebook
 
 
+@pytest.mark.exhaustive("it runs nbgrader once more")
 def test_nbgrader_releases_the_lesson_collects_answers_and_gives_only_the_right_one_a_point(
     course: Path, running_cluster: Embedded
 ) -> None:
@@ -140,6 +141,7 @@ def delete_the_check(cells, answer, check):
     cells.remove(check)
 
 
+@pytest.mark.exhaustive("it runs nbgrader once more")
 def test_a_warning_costs_no_point_and_a_damaged_submission_stops_nobody_and_is_named(course, running_cluster):
     lesson = "01-causality"
     nbgrader(course, running_cluster, "generate_assignment", lesson)
@@ -213,7 +215,7 @@ def test_the_project_is_marked_on_the_students_file_which_then_orders_the_chain(
     assert last_cell.outputs[-1].get("data", {}).get("text/plain", "").startswith("Valid: "), last_cell.outputs
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run grades a short form of the project")
 @pytest.mark.timeout(3600)
 def test_a_full_a_half_and_an_empty_project_get_their_points(course, running_cluster):
     solutions = {"full": SOLUTION, "half": WITHOUT_DISK, "empty": None}

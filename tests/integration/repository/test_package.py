@@ -107,6 +107,7 @@ def test_metadata_and_description_are_such_as_a_registry_takes(built: Built) -> 
     assert said.count("PASSED") == 2
 
 
+@pytest.mark.exhaustive("it installs the package once more")
 def test_the_packages_of_make_demo_are_enough_for_the_story_and_for_a_cluster(built: Built, tmp_path: Path) -> None:
     environment = {name: value for name, value in os.environ.items() if name not in ("VIRTUAL_ENV", "CONDA_PREFIX")}
     options = {"cwd": built.source.parents[1] / "tree", "env": environment | {"PGHC_DIR": str(tmp_path / "cluster")}}
@@ -173,6 +174,7 @@ def installed(built: Built) -> Iterator[Installed]:
         shutil.rmtree(place)
 
 
+@pytest.mark.exhaustive("it installs the package once more")
 def test_the_lab_copies_the_lessons_opens_them_and_runs_a_cluster_behind_them(
     built: Built, installed: Installed
 ) -> None:
@@ -225,7 +227,7 @@ def test_the_lab_copies_the_lessons_opens_them_and_runs_a_cluster_behind_them(
     assert os.listdir(installed.place / "work") == ["h.jsonl.gz"]  # noqa: PTH208
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("each run plays the demo from the checkout")
 def test_the_demo_tells_its_story_and_names_the_commands_that_there_are(installed: Installed) -> None:
     done = installed("demo", "--fast", "--dir", installed.place / "demo")
     assert done.returncode == 0, done.stdout + done.stderr
@@ -235,7 +237,7 @@ def test_the_demo_tells_its_story_and_names_the_commands_that_there_are(installe
     assert ".venv" not in done.stdout
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a long measurement")
 def test_the_bench_measures_the_writers_and_what_else_one_would_pick(installed: Installed) -> None:
     report = installed.place / "bench.json"
     done = installed("bench", "--quick", "--seconds", "1", "--json", report)
@@ -246,6 +248,7 @@ def test_the_bench_measures_the_writers_and_what_else_one_would_pick(installed: 
     assert {*verdicts.values()} <= {"valid", "not measured"}, done.stdout
 
 
+@pytest.mark.exhaustive("it installs the package once more")
 def test_the_bench_and_the_example_of_explore_are_installed(installed: Installed) -> None:
     bench = installed("bench", "--help")
     assert bench.returncode == 0, bench.stderr
@@ -254,10 +257,12 @@ def test_the_bench_and_the_example_of_explore_are_installed(installed: Installed
     assert (shop.returncode, "Traceback" in shop.stderr) == (1, False), shop.stdout + shop.stderr
 
 
+@pytest.mark.exhaustive("it installs the package once more")
 def test_a_released_module_that_has_moved_can_be_imported(installed: Installed) -> None:
     subprocess.run([installed.place / "venv/bin/python", "-I", "-c", "import pghc.log"], timeout=120, check=True)
 
 
+@pytest.mark.exhaustive("it installs the package once more")
 def test_what_needs_the_repository_says_so(installed: Installed) -> None:
     done = installed("up", "--backend", "kind")
     assert done.returncode == 2

@@ -239,7 +239,7 @@ def test_partitions_heirs_other_schemas_and_equal_rows_are_traced(cluster, caplo
         assert f"{AP} has lost its times" in caplog.text
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further size of the same example")
 def test_the_manuals_fixture_works_with_more_workers_than_there_is_room(cluster, tmp_path):
     manual = (ROOT / "docs/lab/database.md").read_text()
     [fixture] = re.findall(r"```python\n(@pytest.fixture.*?)```", manual, re.DOTALL)

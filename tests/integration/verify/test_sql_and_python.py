@@ -20,6 +20,8 @@ from pghc.verify import audit as auditing
 from pghc.verify.audit import audit, audit_regions
 from tests.helpers.clusters import begun
 
+pytestmark = pytest.mark.make_test
+
 LENGTH = 60
 MIDDLE = LENGTH // 2  # where two sessions meet
 

@@ -38,6 +38,8 @@ from pghc.writers import open_writer
 from tests.helpers.appending import check_nothing_lost
 from tests.helpers.clusters import leader
 
+pytestmark = pytest.mark.make_test
+
 EXACT = ("causal", "broadcast")
 
 

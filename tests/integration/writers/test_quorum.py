@@ -63,7 +63,7 @@ def test_with_one_of_three_zookeeper_servers_down_appends_pause_and_go_on(
         assert sorted(row.zk_id for row in (*first, *during, *after)) == list(range(1, 3 * len(writers) + 1))
 
 
-@pytest.mark.parametrize("writer", ["causal", pytest.param("broadcast", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("writer", ["causal", "broadcast"])
 def test_with_two_of_three_down_appends_end_with_a_clear_error_and_resume_by_themselves(
     cluster: Backend, views: dict[str, View], writer: str
 ) -> None:
@@ -109,6 +109,7 @@ def append_until(writer: object, request: str, seconds: float) -> Row:
             return row
 
 
+@pytest.mark.exhaustive("it waits for a session to expire")
 def test_a_dead_holder_of_the_lock_stalls_all_until_its_session_ends_and_the_chain_stays_valid(
     cluster: Backend, views: dict[str, View]
 ) -> None:
@@ -141,6 +142,7 @@ def test_a_lock_holder_that_dies_after_its_claim_stops_everyone_for_good(
             other.append(new_id(), timeout=10)
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_client_that_keeps_asking_notices_that_its_far_server_is_cut_off(cluster: Backend) -> None:
     """kazoo by itself pings only while it has nothing to send."""
     home = "eu-west"

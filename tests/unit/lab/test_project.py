@@ -32,7 +32,7 @@ class WithoutReads(Server):
         return
 
 
-@pytest.mark.parametrize("runs", [30, pytest.param(3000, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("runs", [30, pytest.param(3000, marks=pytest.mark.exhaustive("more runs"))])
 @pytest.mark.parametrize("stage", STAGES)
 def test_the_solution_passes_each_stage(stage, runs):
     result = checks.raft_project(Server, stage, runs=runs)

@@ -63,7 +63,7 @@ def test_the_generated_histories_are_as_the_task_describes_them():
             assert one.client != other.client or one.end < other.start or other.end < one.start
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("Go must compile the other judge")
 def test_the_model_solution_and_the_checks_own_search_agree_with_porcupine(tmp_path):
     chance = Random(18)
     many = [*generated(), *(random_history(chance, 7) for _ in range(10_000))]

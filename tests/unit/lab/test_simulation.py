@@ -22,9 +22,6 @@ from tests.helpers import raft_mistakes as mistakes
 from tests.helpers.raft_lesson import cells, source
 from tests.helpers.raft_snapshots import Snapshotting
 
-exhaustive = pytest.mark.exhaustive
-
-
 #: With three servers these do no harm, because one follower's copy has already committed the entry.
 NEED_FIVE = ("keeps the copies of its last term as leader", "counts a reply of an older term")
 #: The tests of lesson 15 have this one.
@@ -56,7 +53,8 @@ def all_mistakes():
         (mistakes.SNAPSHOTS, "Snapshotting", {"sizes": [3, 5]}),
     ]:
         for name, change in group.items():
-            yield pytest.param(change, server, options, id=name, marks=[] if name in QUICK else [exhaustive])
+            marks = () if name in QUICK else pytest.mark.exhaustive("a further mistake of the same kind")
+            yield pytest.param(change, server, options, id=name, marks=marks)
 
 
 @pytest.mark.parametrize(("change", "server", "options"), [*all_mistakes()])
@@ -68,7 +66,7 @@ def test_a_mistake_is_red_and_drawn(raft, change, server, options):
     assert not re.search("NameError|AttributeError|TypeError", result.text)  # that would be a slip in the mutant
 
 
-@pytest.mark.parametrize("runs", [100, pytest.param(3000, marks=exhaustive)])
+@pytest.mark.parametrize("runs", [100, pytest.param(3000, marks=pytest.mark.exhaustive("more runs"))])
 @pytest.mark.parametrize("server", ["Reading", "Pinging", "Rounds", "Snapshotting"])
 def test_a_right_server_is_green(raft, server, runs):
     result = checks.raft_simulation(raft()[server], sizes=[3, 4, 5], reads=server != "Snapshotting", runs=runs)
@@ -243,7 +241,7 @@ def test_under_nbgrader_only_an_experiment_may_be_red(raft, monkeypatch):
         checks.raft_simulation(hasty)
 
 
-@exhaustive
+@pytest.mark.exhaustive("a long simulation from an older release")
 def test_the_cell_of_the_released_teaching_notes_still_marks_snapshots(raft, monkeypatch):
     monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
 

@@ -38,7 +38,7 @@ def test_without_it_a_mistake_that_breaks_no_promise_in_its_run_stays_green(raft
     assert not checks.raft_simulation(server, seed=0, strict=True)
 
 
-@pytest.mark.parametrize("runs", [40, pytest.param(3000, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("runs", [40, pytest.param(3000, marks=pytest.mark.exhaustive("more runs"))])
 def test_the_lessons_server_keeps_all_four(raft, runs):
     result = checks.raft_simulation(raft()["Reading"], sizes=[3, 4, 5], reads=True, strict=True, runs=runs)
     assert result.text.endswith("a term never falls, a vote lasts for its term, logs match, committed entries agree.")

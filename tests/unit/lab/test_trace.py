@@ -106,7 +106,7 @@ def test_the_trace_names_a_late_save(raft):
     assert "after its last message" in repr(checks.raft_simulation(raft(*ALL["sends before it saves"])["Server"]))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a long simulation")
 def test_an_alarm_that_is_not_set_again_is_the_damage(raft):
     server = raft("self.alarm = self.clock.now() + 0.2", "pass")["Server"]
     assert "is not set to a later time" in repr(checks.raft_simulation(server))

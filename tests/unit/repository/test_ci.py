@@ -5,16 +5,13 @@ import re
 import shutil
 import subprocess
 import sys
-from itertools import chain
 from pathlib import Path
 
 import pytest
 import yaml
 
-from tests import weekly
 from tests.helpers import ROOT
 from tests.helpers.scripted import WAIT, Machine
-from tests.selection import ESSENTIAL, SPREAD
 
 
 @pytest.fixture
@@ -122,32 +119,17 @@ def test_each_job_of_the_workflow_tests_its_own_python(stand_ins: Machine) -> No
     assert stand_ins.run("../.ci/run", "checks").stdout.startswith("python3.13\n")
 
 
-@pytest.mark.parametrize("pattern", ESSENTIAL + SPREAD)
-def test_every_file_that_the_selection_names_exists(pattern: str) -> None:
-    assert any((ROOT / "tests").glob(pattern))
-
-
-@pytest.mark.parametrize("pattern", [*chain(*weekly.REPETITIONS.values()), *weekly.SAMPLED])
-def test_every_repetition_that_is_left_to_the_weekly_run_exists(pattern):
-    files, function = pattern.split("::")
-    source = "".join(path.read_text() for path in (ROOT / "tests").glob(files))
-    assert f"def {function.partition('*')[0]}" in source
-
-
-@pytest.mark.slow
-def test_one_process_runs_a_whole_file_unless_it_is_spread(tmp_path: Path) -> None:
-    """Otherwise each process would run every lesson, and several would build the site in one directory."""
-    whole, spread = "tests/integration/test_whole.py", f"tests/{SPREAD[0]}"
-    (tmp_path / spread).parent.mkdir(parents=True)
-    for file in (whole, spread):
-        (tmp_path / file).write_text("".join(f"def test_{number}(): pass\n" for number in range(20)))
-    shutil.copy(ROOT / "tests/selection.py", tmp_path / "tests/conftest.py")
-    shutil.copy(ROOT / "tests/weekly.py", tmp_path / "tests")
-    [options] = re.findall(r"^PYTEST = .* (--dist .*)", (ROOT / "Makefile").read_text(), re.MULTILINE)
-    command = [sys.executable, "-m", "pytest", "tests", "-v", "-n", "2", *options.split()]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=WAIT)
-    ran = set(re.findall(r"^\[(gw\d)\] .* PASSED (.*)::", done.stdout, re.MULTILINE))
-    assert sorted(file for _, file in ran) == [spread, spread, whole]
+@pytest.mark.parametrize(
+    ("stage", "markers"),
+    [
+        ("kind", "-m kind and not exhaustive"),
+        ("weekly_kind", "-m kind and exhaustive"),
+        ("weekly", "WHICH=(exhaustive or essential or django) and not kind"),
+    ],
+)
+def test_only_the_weekly_stages_ask_for_the_exhaustive_tests(stand_ins, stage, markers):
+    stand_ins.run("../.ci/run", stage)
+    assert f"{markers}\n" in stand_ins.installs.read_text()
 
 
 def test_a_linter_that_cannot_be_installed_is_skipped_and_named(machine: Machine) -> None:

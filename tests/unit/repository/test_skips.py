@@ -13,7 +13,7 @@ from tests.helpers import ROOT
 from tests.helpers.release import unpack
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts pytest once more")
 def test_without_a_container_engine_lessons_on_kubernetes_are_skipped_with_the_reason(tmp_path: Path) -> None:
     lesson = "tests/notebooks/test_01_causality.py"
     command = [sys.executable, "-m", "pytest", "-m", "kind", "-q", "-rs", "-p", "no:cacheprovider", lesson]

@@ -99,7 +99,7 @@ def test_an_environment_of_the_user_is_not_deleted(checkout: Path) -> None:
     assert "PGHC did not make it" in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("it makes a further environment")
 def test_the_environment_of_a_moved_checkout_is_made_again_and_only_once(checkout: Path, tmp_path_factory) -> None:
     (checkout / "requirements/run.txt").write_text("")
     assert run(checkout, PYTHON=sys.executable).returncode == 0
@@ -126,7 +126,7 @@ def test_the_tests_start_no_more_clusters_than_the_system_has_room_for(tmp_path:
     assert f"--numprocesses {processes} " in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("it makes a further environment")
 def test_an_active_environment_that_has_the_packages_is_used_and_no_other_is_made(checkout: Path) -> None:
     (checkout / "pghc").symlink_to(ROOT / "pghc")
     environment = {**os.environ, "VIRTUAL_ENV": sys.prefix, "PGHC_DIR": str(checkout / "none")}

@@ -15,6 +15,8 @@ from pghc.verify.history import read as read_history
 from tests.helpers.judging import Judge, build
 from tests.unit.verify.test_planted_errors import Story, story
 
+pytestmark = pytest.mark.exhaustive("Go must compile the other judge")
+
 APPENDS = 300
 RIGHT = story(APPENDS, seed=11)
 CHAIN = RIGHT.chain()

@@ -126,6 +126,7 @@ def served(chance: Random, calls: int = 24) -> list[Operation]:
     return found
 
 
+@pytest.mark.exhaustive("Go must compile the other judge")
 def test_another_judge_says_the_same_of_longer_histories(tmp_path: Path) -> None:
     """Porcupine, which searches among all orders."""
     judge = build_for_lists(tmp_path)

@@ -54,7 +54,7 @@ def test_a_copy_starts_with_its_chain_despite_other_modes_and_the_leftovers_of_a
     assert append(copy) == 2
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts a cluster for a rare condition")
 def test_a_running_cluster_writes_its_address_again_and_ends_when_its_directory_is_deleted(first):
     files = ClusterDirectory(first.directory)
     supervisor = psutil.Process(files.supervisor()["pid"])

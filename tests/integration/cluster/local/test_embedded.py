@@ -123,7 +123,7 @@ def has(backend: Embedded, region: str, name: str, zk_id: int) -> bool:
 # What runs
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_durable_cluster_waits_for_the_disk_and_stays_so(directory: Path) -> None:
     backend = Embedded(directory, small(), owner=True, durable=True)
     try:
@@ -309,6 +309,7 @@ def test_a_paused_server_keeps_its_port_and_does_not_answer(shared: Embedded, na
     until("all is well", lambda: shared.status().healthy)
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_servers_that_hang_are_found_by_up_and_started_again(shared: Embedded) -> None:
     """The supervisor has not paused them, so it does not know."""
     names = ("r1-primary", "r2-replica-1", "r2-zookeeper", "r2-api")
@@ -422,7 +423,7 @@ def test_names_that_do_not_exist_are_bad_input(shared: Embedded, call: object) -
 # Down and up
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts a cluster many times")
 def test_the_central_regions_zookeeper_leads_after_every_start(tmp_path: Path) -> None:
     backend = Embedded(tmp_path / "three", owner=True)
     try:
@@ -515,7 +516,7 @@ def all_ended(processes: list[psutil.Process], seconds: float = 60) -> bool:
     return eventually(lambda: not any(of_each(processes, lives)), seconds)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts a cluster for a rare condition")
 def test_up_waits_until_a_purge_has_ended(stopped: Path) -> None:
     files = ClusterDirectory(stopped)
     with ThreadPoolExecutor(1) as pool:
@@ -529,6 +530,7 @@ def test_up_waits_until_a_purge_has_ended(stopped: Path) -> None:
     assert Embedded(stopped).status().running
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_cluster_lives_as_long_as_the_program_that_started_it(stopped: Path) -> None:
     """A notebook's first cell may be run again; but when the kernel is killed, the cluster ends."""
     cell = f"lab = Lab.attach({str(stopped)!r})"
@@ -546,6 +548,7 @@ def patch_supervisor(directory: Path, monkeypatch: pytest.MonkeyPatch, program: 
     monkeypatch.setenv("PYTHONPATH", str(directory), prepend=os.pathsep)
 
 
+@pytest.mark.exhaustive("a rare condition of the servers")
 def test_a_first_start_that_was_killed_half_way_leaves_nothing(
     directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -600,7 +603,7 @@ def test_a_cluster_outlives_its_starter_and_leaves_nothing_when_its_supervisor_i
     until("all is well", lambda: backend.status().healthy)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts a cluster for a rare condition")
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the guard alone sees to it")
 def test_servers_die_with_the_supervisor_even_without_the_guard(stopped: Path) -> None:
     backend = Embedded(stopped)
@@ -616,7 +619,7 @@ def test_servers_die_with_the_supervisor_even_without_the_guard(stopped: Path) -
 # Bad surroundings
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts a cluster for a rare condition")
 def test_damaged_data_names_the_node_and_shows_its_log_and_of_lost_data_the_command_is_named(stopped: Path) -> None:
     cluster = ClusterDirectory(stopped).cluster()
     assert cluster
@@ -642,7 +645,7 @@ def test_damaged_data_names_the_node_and_shows_its_log_and_of_lost_data_the_comm
         elsewhere.rename(cluster.data / "r1-primary")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("it starts a cluster for a rare condition")
 @pytest.mark.parametrize(
     ("name", "service", "seen"),
     [

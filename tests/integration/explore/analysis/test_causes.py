@@ -6,6 +6,8 @@ import pytest
 
 from tests.helpers.exploring import exploring
 
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
+
 SCHEMA = """
     create table account (id int primary key, balance int, page text, at timestamptz);
     insert into account values (1, 100, 'home');
@@ -46,16 +48,16 @@ def unless_stamped(statement):
     "bodies",
     [
         [f"update account set balance = balance + {amount}; {NOTE}" for amount in (1, 2, 3, 4)],
-        [f"update account set balance = {amount}; {NOTE}" for amount in (1, 2, 3, 4)],
-        [f"update account set page = page || '{letter}'; {NOTE}" for letter in "abcd"],
+        pytest.param([f"update account set balance = {amount}; {NOTE}" for amount in (1, 2, 3, 4)], marks=VARIANT),
+        pytest.param([f"update account set page = page || '{letter}'; {NOTE}" for letter in "abcd"], marks=VARIANT),
         [f"update account set page = '{letter}' returning id" for letter in "abcd"],
-        [STAMP, "update account set at = null"],
-        [STAMP, "select id from account order by at"],
-        [STAMP, "update account set page = 'other'"],
-        [f"{STAMP}, page = 'gone'", unless_stamped(NOTE)],
-        [unless_stamped(STAMP)],
+        pytest.param([STAMP, "update account set at = null"], marks=VARIANT),
+        pytest.param([STAMP, "select id from account order by at"], marks=VARIANT),
+        pytest.param([STAMP, "update account set page = 'other'"], marks=VARIANT),
+        pytest.param([f"{STAMP}, page = 'gone'", unless_stamped(NOTE)], marks=VARIANT),
+        pytest.param([unless_stamped(STAMP)], marks=VARIANT),
         [STAMP, "select * from account"],
-        [daily_bonus],
+        pytest.param([daily_bonus], marks=VARIANT),
     ],
     ids=[
         "counter",
@@ -77,7 +79,7 @@ def test_a_column_that_decides_something_is_not_offered(explored, bodies):
     assert "ignore = " not in str(result)
 
 
-@pytest.mark.parametrize("assignment", ["at = now()", "page = '{}'"])
+@pytest.mark.parametrize("assignment", ["at = now()", pytest.param("page = '{}'", marks=VARIANT)])
 def test_the_plan_for_an_ignore_is_that_of_a_run_with_it(explored, assignment):
     work = {name: f"update account set {assignment.format(name)}; {NOTE}" for name in "abcd"}
     work["d"] += "; insert into bill values (1)"

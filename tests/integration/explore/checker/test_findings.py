@@ -17,7 +17,10 @@ from pydantic import BaseModel
 
 from pghc.errors import BadInput
 from pghc.explore._replication.regions import Regions
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.exploring import exploring
+
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
 
 ACCOUNTS = """create table account (id int primary key, balance int check (balance >= 0), note text);
               insert into account values (1, 100), (2, 100);"""
@@ -458,7 +461,27 @@ def inside(schema, body):
     return body.replace(";", f"; {path}", 1) if body.startswith("begin") else path + body
 
 
-@pytest.mark.parametrize("claim", CASES)
+IN_EACH_RUN = [
+    "children of one parent",
+    "a child overtakes its parent",
+    "equal deposits leave equal rows, and one is lost",
+    "a delete wins over an update",
+    "an exclusion constraint stops replication",
+    "a truncate misses a concurrent insert",
+    "two workers get one job",
+    "the order of an answer counts if the query sorts it",
+    "null is not the empty text",
+    "sequences collide in any order",
+    "new uuids and times do no harm",
+    "random tokens do no harm",
+    "a token may hide the row that the other one updates",
+    "a random row is a choice",
+    "optimistic locking lets two clients win",
+    "a function decides on what it has read",
+]
+
+
+@pytest.mark.parametrize("claim", exhaustive_except(CASES, IN_EACH_RUN, "a rarer way to one of these findings"))
 def test_the_findings_are_right(explored, claim):
     expected, _, *bodies = CASES[claim]
     schema = f"case_{list(CASES).index(claim)}"
@@ -553,16 +576,20 @@ POST = "insert into post (rank) values (1); insert into mail values (nextval('sh
     ("reader", "column"),
     [
         ("select rank from post order by id desc limit 1", "post.id"),
-        ('select "post"."id", rank from "post" order by 1', "post.id"),
-        ("select id as n from post p order by rank, n", "post.id"),
+        pytest.param('select "post"."id", rank from "post" order by 1', "post.id", marks=VARIANT),
+        pytest.param("select id as n from post p order by rank, n", "post.id", marks=VARIANT),
         ("select count(*) from post p where p.id > 0", "post.id"),
-        ("select newest()", "post.id"),
-        ("select at from feed order by number", "post.id"),
+        pytest.param("select newest()", "post.id", marks=VARIANT),
+        pytest.param("select at from feed order by number", "post.id", marks=VARIANT),
         ("select min(ref) from mail", "mail.ref"),
-        (lambda db: db.execute("select rank from post order by id limit %s", [1]).fetchall(), "post.id"),
-        ("select rank from post order by at, id", None),
-        ("select id from post where id <> 0 order by rank -- not order by id", None),
-        ("select max(id) from job; select count(*) from post", None),
+        pytest.param(
+            lambda db: db.execute("select rank from post order by id limit %s", [1]).fetchall(),
+            "post.id",
+            marks=VARIANT,
+        ),
+        pytest.param("select rank from post order by at, id", None, marks=VARIANT),
+        pytest.param("select id from post where id <> 0 order by rank -- not order by id", None, marks=VARIANT),
+        pytest.param("select max(id) from job; select count(*) from post", None, marks=VARIANT),
     ],
 )
 def test_with_ranges_the_order_of_a_sequences_numbers_gives_a_warning(explored, reader, column):
@@ -592,22 +619,42 @@ def pay_if_known(db):
             "insert into log default values; update account set balance = 0 where id = 9",
             "updates account, but finds no",
         ),
-        ("insert into log default values; delete from job where id = 9", "deletes from job, but finds no row"),
-        ("insert into log default values; insert into job select 9 where false", "inserts into job, but finds no"),
+        pytest.param(
+            "insert into log default values; delete from job where id = 9",
+            "deletes from job, but finds no row",
+            marks=VARIANT,
+        ),
+        pytest.param(
+            "insert into log default values; insert into job select 9 where false",
+            "inserts into job, but finds no",
+            marks=VARIANT,
+        ),
         ("update account set balance = 100 where id = 1", "leaves every row as it was"),
-        ("update account set balance = 5 where id = @id", "has the parameter @id"),
-        ("insert into secret default values", "The policies of secret were not tested"),
+        pytest.param("update account set balance = 5 where id = @id", "has the parameter @id", marks=VARIANT),
+        pytest.param("insert into secret default values", "The policies of secret were not tested", marks=VARIANT),
         ("insert into reading values (1, now())", "key (sensor, at) of reading is the time"),
-        ("insert into sale (number) values ('A' || (extract(epoch from now()) * 1000)::bigint)", "key (number) of"),
-        ("insert into log (says) values ($$it's$$ || lead(false))", "keeps an advisory lock"),
+        pytest.param(
+            "insert into sale (number) values ('A' || (extract(epoch from now()) * 1000)::bigint)",
+            "key (number) of",
+            marks=VARIANT,
+        ),
+        pytest.param(
+            "insert into log (says) values ($$it's$$ || lead(false))", "keeps an advisory lock", marks=VARIANT
+        ),
         ("insert into log (says) select count(*) from job where xmin::text <> E'it\\'s'", "reads xmin"),
-        ("insert into log default values; update event set id = 2 where id = 1", "updates event, but finds no row"),
-        ("insert into event values (extract(epoch from now()) * 1000)", "is the time in milliseconds"),
+        pytest.param(
+            "insert into log default values; update event set id = 2 where id = 1",
+            "updates event, but finds no row",
+            marks=VARIANT,
+        ),
+        pytest.param(
+            "insert into event values (extract(epoch from now()) * 1000)", "is the time in milliseconds", marks=VARIANT
+        ),
         ("insert into deal values (now() + '1 day')", "deal reads the clock"),
-        (pay_if_known, "tries to write, but changes no row"),
-        (lambda db: "done on another connection", "sends no SQL"),
+        pytest.param(pay_if_known, "tries to write, but changes no row", marks=VARIANT),
+        pytest.param(lambda db: "done on another connection", "sends no SQL", marks=VARIANT),
         ("select count(*) from job", "No transaction changes a row"),
-        ("insert into mail values (txid_current())", "calls txid_current()"),
+        pytest.param("insert into mail values (txid_current())", "calls txid_current()", marks=VARIANT),
     ],
 )
 def test_order_does_not_make_an_untested_transaction_safe(explored, body, warning):
@@ -688,17 +735,19 @@ def count_jobs_and_roll_back(db):
     [
         ("insert into cache default values", NOTE, "differ"),
         ("insert into child (parent) values (1)", "delete from parent", "unserial"),
-        ("insert into inbox (jobs) values (3)", "delete from job where id = 1", "differ"),
-        ("truncate seat; select 1", "insert into seat default values", "differ"),
-        (count_jobs_and_roll_back, "delete from job where id = 1", "reader"),
-        ("insert into sale (number) values ('A')", "insert into sale (number) select 'A'", "stops"),
+        pytest.param("insert into inbox (jobs) values (3)", "delete from job where id = 1", "differ", marks=VARIANT),
+        pytest.param("truncate seat; select 1", "insert into seat default values", "differ", marks=VARIANT),
+        pytest.param(count_jobs_and_roll_back, "delete from job where id = 1", "reader", marks=VARIANT),
+        pytest.param(
+            "insert into sale (number) values ('A')", "insert into sale (number) select 'A'", "stops", marks=VARIANT
+        ),
     ],
 )
 def test_transactions_that_only_seem_apart_are_played(explored, one, other, finding):
     assert explored({"one": one, "other": other})["one", "other"].plain == finding
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_triples_find_what_pairs_do_not(explored):
     sit = {"sit": "insert into seat select where (select count(*) from seat) < 2"}
     assert explored(sit)

@@ -19,6 +19,8 @@ from pghc.explore import explore
 from pghc.explore._executors.application import statement_log
 from tests.helpers.waiting import lives, until
 
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
+
 ROOT = Path(__file__).parents[4]
 COMMAND = [sys.executable, "-m", "pghc", "explore"]
 SERVER = f"{sys.executable} {Path(__file__).with_name('restless_server.py')}"
@@ -87,7 +89,7 @@ def test_the_theatre_gives_the_findings_of_the_manual_whatever_the_environment_s
     assert list(temporary.iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_the_django_example_is_green():
     example = ROOT / "examples/django/test_accounts.py"
     command = [sys.executable, "-m", "pytest", "-c", os.devnull, "-p", "no:cacheprovider", "-pno:schemathesis", example]
@@ -95,7 +97,7 @@ def test_the_django_example_is_green():
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.exhaustive  # with an empty cache, Go compiles for minutes
+@pytest.mark.exhaustive("with an empty cache, Go compiles for minutes")
 @pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
 def test_the_go_example_spends_its_money_twice():
     done = run(ROOT / "examples/go/schema.sql", ROOT / "examples/go/explore.toml", "--json")
@@ -172,7 +174,7 @@ def alike_through_the_workbench(*names):
     return through
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_the_workbench_judges_cascades_triggers_and_large_values_as_sql_does():
     result = alike_through_the_workbench("disband", "join", "vote", "head", "body")
     assert result["disband", "join"].causal == "unserial"  # the cascade misses the new player
@@ -180,12 +182,13 @@ def test_the_workbench_judges_cascades_triggers_and_large_values_as_sql_does():
     assert result["head", "body"].plain == "safe"  # a large value that an update leaves alone is not sent
 
 
-@pytest.mark.exhaustive
+@pytest.mark.exhaustive("a further application")
 @pytest.mark.parametrize("names", ["visit odd", "move ticket own", "empty line"])
 def test_the_workbench_judges_rare_tables_as_sql_does(names):
     alike_through_the_workbench(*names.split())
 
 
+@pytest.mark.exhaustive("a further variant of explore")
 def test_functions_keep_their_pool_and_the_callers_environment_returns(monkeypatch):
     monkeypatch.setenv("DATABASE_URL", "mine")
     monkeypatch.delenv("PGHOST", raising=False)
@@ -220,7 +223,7 @@ def test_functions_keep_their_pool_and_the_callers_environment_returns(monkeypat
 # No false "safe"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_the_habits_of_a_server_are_judged_or_named():
     paths = ("late", "sit", "twice", "reprice", "sell", "note", "forbidden", "audited", "static")
     result = served(*paths, ignore=["member.seen"])
@@ -244,7 +247,7 @@ def test_the_habits_of_a_server_are_judged_or_named():
     assert "the password is wrong" in str(result)  # from the server's log
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_a_client_that_is_refused_or_has_its_own_row_is_named():
     def counting(table):
         return lambda client: connecting(f"update {table} set n = n + 1 where id = {client}")()
@@ -257,7 +260,7 @@ def test_a_client_that_is_refused_or_has_its_own_row_is_named():
     assert not result
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further variant of explore")
 def test_a_timer_is_named():
     result = served("reprice", "sell", "discount", arguments="timer")
     assert "stray write: tick" in warning_names(result)
@@ -271,8 +274,12 @@ def test_a_timer_is_named():
     ("statement", "message"),
     [
         ("create table more ()", "uses DDL"),
-        ("select lo_from_bytea(0, 'x')", "uses a large object"),
-        ("update line set n = 2", "Give the table a primary key.*All tables without a key: line, other"),
+        pytest.param("select lo_from_bytea(0, 'x')", "uses a large object", marks=VARIANT),
+        pytest.param(
+            "update line set n = 2",
+            "Give the table a primary key.*All tables without a key: line, other",
+            marks=VARIANT,
+        ),
         ("update counted set id = default", "could not be repeated exactly"),
     ],
 )
@@ -303,13 +310,23 @@ def test_a_migration_that_goes_elsewhere_stops_the_run_at_once(tmp_path):
     ("options", "message"),
     [
         ({"migrate": "echo $DATABASE_URL >&2; exit 3"}, r"(?s)`migrate` ended with exit code 3.*app:PASSWORD@127"),
-        ({"seed": "true"}, "`seed` has not reached the scratch Postgres.*another database"),
-        ({"serve": "echo no such module; exit 1"}, r"(?s)exit code 1 before its port was open.*no such module"),
+        pytest.param({"seed": "true"}, "`seed` has not reached the scratch Postgres.*another database", marks=VARIANT),
+        pytest.param(
+            {"serve": "echo no such module; exit 1"},
+            r"(?s)exit code 1 before its port was open.*no such module",
+            marks=VARIANT,
+        ),
         ({}, "no operation has reached the scratch Postgres.*another database"),
-        ({"operations": {"a": "no-such-program"}}, r"(?s)'a' cannot run.*no-such-program"),
-        ({"ignore": ["t.m"]}, "no column 't.m' to ignore"),
-        ({"migrate": lambda url: psycopg.connect(url).execute("create extension nowhere")}, "conda install"),
-        ({"migrate": "echo 'extension \"vector\" is not available' >&2; exit 1"}, "conda install"),
+        pytest.param({"operations": {"a": "no-such-program"}}, r"(?s)'a' cannot run.*no-such-program", marks=VARIANT),
+        pytest.param({"ignore": ["t.m"]}, "no column 't.m' to ignore", marks=VARIANT),
+        pytest.param(
+            {"migrate": lambda url: psycopg.connect(url).execute("create extension nowhere")},
+            "conda install",
+            marks=VARIANT,
+        ),
+        pytest.param(
+            {"migrate": "echo 'extension \"vector\" is not available' >&2; exit 1"}, "conda install", marks=VARIANT
+        ),
     ],
     ids=["migrate", "seed", "serve", "operations", "program", "ignore", "extension", "extension in a command"],
 )
@@ -336,7 +353,7 @@ def test_a_server_that_hangs_or_crashes_ends_the_run(path, message):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGKILL, marks=VARIANT)])
 def test_the_server_and_its_children_end_with_the_command(tmp_path, temporary, number):
     stubborn = """env -i /bin/sh -c 'trap "" TERM; echo $$ >> pids; exec /bin/sleep 600' &"""
     detach = f"{sys.executable} -c 'import os, sys; os.setsid(); os.execvp(sys.argv[1], sys.argv[1:])'"

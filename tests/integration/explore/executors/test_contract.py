@@ -17,6 +17,8 @@ from pghc.explore._model.transaction import Transaction
 from pghc.explore._report.values import answer
 from tests.helpers.exploring import exploring
 
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
+
 SCHEMA = """
     create table job (id int primary key, state text); insert into job values (3, 'new'), (1, 'new'), (2, 'new');
     create table many (id int primary key, says text);
@@ -123,9 +125,11 @@ def test_an_update_leaves_a_row_in_its_place(effect_of):
     ("text", "finding"),
     [
         ("update job set state = 'done' where id = 1 and state = 'new'", "unknown"),
-        ("delete from job where id in (select id from job for update skip locked)", "unknown"),
+        pytest.param(
+            "delete from job where id in (select id from job for update skip locked)", "unknown", marks=VARIANT
+        ),
         ("update job set state = 'done' where id = 1", "safe"),
-        ("delete from job where id = 1", "safe"),
+        pytest.param("delete from job where id = 1", "safe", marks=VARIANT),
     ],
 )
 def test_a_pair_that_asks_for_one_winner_is_not_safe(explored, text, finding):

@@ -197,7 +197,7 @@ def disagrees(server, compared, case, **other_rules):
     return False
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("the real product does not change")
 @pytest.mark.timeout(900)  # a new machine first downloads the packages
 def test_real_pglogical_has_the_same_rows_after_every_step(compared):
     assert [str(one) for one in compared if one.disagrees] == []
@@ -220,7 +220,7 @@ DECIDING = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("the real product does not change")
 @pytest.mark.parametrize("rule", Rules._fields)
 def test_the_comparison_fails_with_any_other_value_of_a_rule(server, compared, rule):
     values = set(get_args(get_type_hints(Rules)[rule]) or (True, False))
@@ -265,7 +265,7 @@ def all_replica_triggers_fire(monkeypatch):
     monkeypatch.setattr(row_sql, "disable", lambda *_: Sql("select"))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("the real product does not change")
 @pytest.mark.parametrize(
     ("change", "case"),
     [

@@ -13,7 +13,10 @@ from pghc.explore._exploration import Exploration
 from pghc.explore._input import sources
 from pghc.explore._report.records import case_of
 from pghc.lab.database import Database
+from tests.helpers.cases import exhaustive_except
 from tests.helpers.exploring import exploring
+
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
 
 SCHEMA = """
     create table seat (id uuid primary key default gen_random_uuid(), n int);
@@ -73,8 +76,13 @@ LATER = {
 }
 
 
+IN_EACH_RUN = ["a x 6", "place, pay"]
+
+
 @pytest.mark.parametrize(
-    "way", LATER, ids=["threshold", "price", "queue", "workflow", "filled by a third", "two limits"]
+    "way",
+    exhaustive_except(LATER, IN_EACH_RUN, "a further kind of threshold"),
+    ids=["threshold", "price", "queue", "workflow", "filled by a third", "two limits"],
 )
 def test_a_conflict_on_a_later_state_is_found_and_stays_one_case(explored, way):
     result = explored(LATER[way])
@@ -111,6 +119,7 @@ def test_a_value_that_doubles_ends_its_walk(explored):
     assert assumed(explored({"quote": quote}, repeats=50), "search")[0].subjects == ("quote",)
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_two_operations_meet_on_the_row_of_one_client(explored):
     operations = {name: sending(f"update job set state = '{name}' where id = {{}}") for name in "ab"}
     result = explored({}, operations=operations, repeats=1)
@@ -130,17 +139,19 @@ def test_a_reader_that_finds_rows_only_on_a_later_state_is_tested(explored, work
     assert (result.warnings, result["read", "read"].plain) == ([], "safe")
 
 
-@pytest.mark.parametrize(("limit", "is_named"), [(9, True), (2, False)])
+@pytest.mark.parametrize(("limit", "is_named"), [(9, True), pytest.param(2, False, marks=VARIANT)])
 def test_the_plan_names_the_first_client_that_the_seed_lacks(explored, limit, is_named):
     note = sending(f"insert into note (job) select {{}} from note having count(*) < {limit}")
     assert ("could do nothing: note at CLIENT 6" in str(explored({}, operations={"note": note}, repeats=5))) == is_named
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_limit_is_reached_if_the_client_is_also_an_amount(explored):
     spend = sending("insert into seat (n) select {0} from seat having coalesce(sum(n), 0) + {0} <= 17")
     assert "after spend x 3 (CLIENT 3 to 5), spend x 4." in str(explored({}, operations={"spend": spend}, repeats=6))
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_threshold_that_large_amounts_jump_over_is_reached_by_small_ones(explored):
     give = sending("insert into seat (n) values ({}); insert into note select from seat having sum(n) > 16")
     assert not explored({}, operations={"give": give}, repeats=6)
@@ -153,6 +164,7 @@ def test_a_run_across_midnight_says_so_and_still_passes(explored):
     assert "The date changed" in str(result)
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_step_that_waits_for_two_counts_is_reached(explored):
     close = f"insert into member select 'closed' from note having count(*) > 1 and {SEATS} > 2"
     result = explored({"sit": SIT, "note": "insert into note default values", "close": close})
@@ -170,6 +182,7 @@ def test_an_operation_that_lacks_its_earlier_steps_points_at_only(explored):
     assert "may need rows from one that `only`" in str(exploration.run_on(explored.func.regions, print, lambda: None))
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_the_page_does_not_call_a_pair_with_unplayed_states_safe(explored):
     work = {"a": f"insert into seat select where {SEATS} < 2", "b": SIT, "c": SIT}
     result = explored(work | {"d": f"insert into note select where {SEATS} < 1"}, repeats=2)
@@ -177,11 +190,13 @@ def test_the_page_does_not_call_a_pair_with_unplayed_states_safe(explored):
     assert f"{' + '.join(untried[0])}: no finding, but some start states" in result.html()
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_an_accepted_cause_hides_no_limit(explored):
     work = {"sit": f"update job set state = now() where id = 1; insert into seat select where {SEATS} < 4"}
     assert not explored(work, accept={"column: job.state": "Known."})
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_an_operation_meets_itself_with_the_same_client(explored):
     operations = {"join": sending("insert into member values ('user {}')")}
     assert "the same CLIENT" in str(explored({}, operations=operations)["join", "join"].story)
@@ -191,7 +206,10 @@ def test_an_operation_meets_itself_with_the_same_client(explored):
 
 @pytest.mark.parametrize(
     ("condition", "way"),
-    [(f"{SEATS} < 3 and {{0}} not in (select n from seat)", " (CLIENT 3 to 4)"), ("count(*) < 3", "")],
+    [
+        (f"{SEATS} < 3 and {{0}} not in (select n from seat)", " (CLIENT 3 to 4)"),
+        pytest.param("count(*) < 3", "", marks=VARIANT),
+    ],
     ids=["for all clients", "for each client"],
 )
 def test_a_limit_is_reached_with_the_clients_that_it_needs(explored, condition, way):
@@ -265,6 +283,7 @@ def test_the_replay_reaches_the_start_state_on_the_lab(explored, cluster, capsys
     assert capsys.readouterr().out.splitlines()[-1].count("UUID") == 4
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_large_report_begins_with_its_tables_worst_first(explored):
     work = {f"visit {number}": "update job set state = now() where id = 1" for number in range(5)}
     verdict, _, worst, last, *_ = str(explored(work | {"join": "insert into member values ('a')"}, repeats=0)).split(

@@ -4,6 +4,8 @@ import pytest
 
 from tests.helpers.exploring import exploring
 
+VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
+
 SCHEMA = "".join(
     f"create table {table} (id uuid primary key default gen_random_uuid(), body text);"
     for table in ("seat", "note", "guest")
@@ -31,6 +33,7 @@ def test_a_further_statement_that_finds_a_row_is_a_threshold(explored):
     assert explored({"sit": sit}, repeats=5)["sit", "sit"].plain == "unserial"
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_limit_that_only_turns_reach_is_played_from_the_turn_before(explored):
     invite = f"insert into guest select from guest having least(count(*), {SEATS}, (select count(*) from note)) < 3"
     result = explored({"sit": SIT, "note": "insert into note default values", "invite": invite}, repeats=12)
@@ -51,10 +54,11 @@ def test_a_time_that_moves_by_minutes_is_a_threshold(explored, origin):
     ("condition", "others"),
     [
         (f"{SEATS} > 0", {}),
-        (f"{SEATS} > 1 and exists (table guest)", {"invite": INVITE}),
-        (
+        pytest.param(f"{SEATS} > 1 and exists (table guest)", {"invite": INVITE}, marks=VARIANT),
+        pytest.param(
             f"{SEATS} > 0 and (select bool_and(body is null) from guest)",
             {"invite": INVITE, "veto": "insert into guest (body) values ('veto')"},
+            marks=VARIANT,
         ),
     ],
     ids=["at the first step", "after two others", "unless a third has run"],
@@ -65,6 +69,7 @@ def test_a_prize_that_shows_only_in_a_value_is_won_twice(explored, condition, ot
     assert result["claim", "claim"].plain == "unserial"
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_threshold_is_reached_although_another_transaction_undoes_each_step(explored):
     guests = "(select count(*) - 2 * count(body) from guest)"
     claim = noting(f"{SEATS} > 0 and {guests} >= 5 and 'true' not in (select body from note)")
@@ -72,11 +77,13 @@ def test_a_threshold_is_reached_although_another_transaction_undoes_each_step(ex
     assert explored(work, repeats=24)["claim", "claim"].plain == "unserial"
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_single_count_in_a_long_walk_is_found(explored):
     claim = noting(f"{SEATS} = 11 and 'true' not in (select body from note)")
     assert explored({"sit": SIT, "claim": claim}, repeats=14)["claim", "claim"].plain == "unserial"
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 @pytest.mark.parametrize(
     ("other", "claim"),
     [

@@ -1,0 +1,78 @@
+"""Which tests run when, and in which process."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from tests.helpers import ROOT
+from tests.helpers.cases import exhaustive_except
+from tests.helpers.scripted import WAIT
+from tests.selection import SPREAD, TESTS
+
+[BY_FILE] = re.findall(r"^PYTEST = .* (--dist .*)", (ROOT / "Makefile").read_text(), re.MULTILINE)
+
+
+@pytest.fixture
+def run(tmp_path):
+    """Runs pytest with our plugins on files that are given by name and source. Returns its output."""
+
+    def run(files, *options):
+        for name, source in files.items():
+            path = tmp_path / "tests" / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(f"import pytest\n{source}")
+        command = [sys.executable, "-m", "pytest", "tests", "-v", "-p", "xdist", *options]
+        for plugin in ("selection",):
+            shutil.copy(TESTS / f"{plugin}.py", tmp_path / "tests")
+            command += ["-p", f"tests.{plugin}"]
+        (tmp_path / "tests/__init__.py").touch()
+        env = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        return subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=WAIT)
+
+    return run
+
+
+def passed(output):
+    return re.findall(r"::test_(\w+) PASSED", output)
+
+
+def test_every_mark_that_postpones_a_test_gives_a_reason():
+    without_reason = re.compile(r"""mark\.exhaustive(?!\(\s*("[^"]|reason))|add_marker\(.*exhaustive""")
+    assert [path for path in TESTS.rglob("*.py") if without_reason.search(path.read_text())] == []
+
+
+def test_a_table_postpones_its_cases_by_name_and_refuses_an_unknown_name():
+    rare, common = exhaustive_except(["rare", "common"], ["common"], "it is rare")
+    assert [(mark.name, *mark.args) for mark in rare.marks] == [("exhaustive", "it is rare")]
+    assert not common.marks
+    with pytest.raises(AssertionError, match="renamed"):
+        exhaustive_except(["common"], ["renamed"], "it is rare")
+
+
+def test_make_test_has_the_unit_tests_and_the_marked_ones_unless_they_are_long(run):
+    files = {
+        "unit/test_a.py": 'def test_unit(): pass\n@pytest.mark.exhaustive("rare")\ndef test_rare(): pass',
+        "test_b.py": "def test_plain(): pass\n@pytest.mark.make_test\ndef test_marked(): pass",
+        "test_c.py": "pytestmark = pytest.mark.make_test\n@pytest.mark.kind\ndef test_kind(): pass",
+        "test_d.py": "raise ImportError('a file without the mark is not even imported')",
+    }
+    assert passed(run(files, "-m", "essential")) == ["unit", "marked"]
+
+
+@pytest.mark.parametrize("pattern", SPREAD)
+def test_every_file_that_is_spread_exists(pattern):
+    assert any(TESTS.glob(pattern))
+
+
+@pytest.mark.slow
+def test_one_process_runs_a_whole_file_unless_it_is_spread(run):
+    """Otherwise each process would run every lesson, and several would build the site in one directory."""
+    whole, spread = "integration/test_whole.py", SPREAD[0]
+    source = "".join(f"def test_{number}(): pass\n" for number in range(20))
+    output = run({whole: source, spread: source}, "-n", "2", *BY_FILE.split())
+    ran = set(re.findall(r"^\[(gw\d)\] .* PASSED tests/(.*)::", output, re.MULTILINE))
+    assert sorted(file for _, file in ran) == [spread, spread, whole]
