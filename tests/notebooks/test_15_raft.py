@@ -132,6 +132,7 @@ def test_a_typical_wrong_rule_is_red(lesson: Lesson, exercise_name: str, part: s
     assert ("Your run:" in result) == (said == LOST)
 
 
+@pytest.mark.exhaustive("unit tests check the model solutions in each run", also_on_kind=True)
 def test_other_right_rules_are_green_and_run_in_the_servers(lesson: Lesson) -> None:
     for name, code in OTHERS.items():
         said = lesson.answer(name, code)

@@ -52,6 +52,21 @@ def test_the_model_solution_is_green(lesson: Lesson, name: str) -> None:
     assert said.startswith("GREEN"), said
 
 
+@pytest.mark.parametrize(
+    ("name", "part", "instead", "reason"),
+    [
+        ("invariant", " and leader.term >= other.term", "", "Your invariant is false"),
+        ("quorum", "len(self.voters) >= self.quorum()", "True", "The invariant “committed entries agree” is broken"),
+        ("read", " and self.reads[0][0] <= self.commit", "", "Real-time order is broken"),
+    ],
+    ids=["invariant", "quorum", "read"],
+)
+def test_a_typical_mistake_is_red_for_its_reason(lesson: Lesson, name, part, instead, reason) -> None:
+    said = lesson.mistake(name, part, instead)
+    lesson.run(lesson.solution(name))  # later exercises build on it
+    assert said.startswith(f"RED: {reason}"), said
+
+
 @pytest.mark.exhaustive("a further right answer")
 def test_a_read_without_an_entry_runs_on_the_real_servers(lesson: Lesson) -> None:
     lesson.run(PINGS.replace("Pinging", "Reading"))

@@ -33,7 +33,7 @@ from tests.helpers.waiting import until
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("writer", ["causal", "broadcast"])
+@pytest.mark.parametrize("writer", EXACT)
 def test_a_primary_that_is_lost_under_load_is_followed_and_no_acknowledged_append_is_lost(
     lossy: Embedded, writer: str
 ) -> None:
@@ -54,7 +54,7 @@ def test_a_primary_that_is_lost_under_load_is_followed_and_no_acknowledged_appen
     check_nothing_lost(lossy, [row for _, _, row in clients.acknowledged])
 
 
-@pytest.mark.parametrize("writer", ["causal"])
+@pytest.mark.parametrize("writer", EXACT)
 def test_what_the_promoted_replica_had_not_received_comes_from_the_log(lossy: Embedded, writer: str) -> None:
     region = lossy.topology.region(lossy.topology.names[0])
     primary = lossy.view(region.name).primary()
@@ -72,7 +72,7 @@ def test_what_the_promoted_replica_had_not_received_comes_from_the_log(lossy: Em
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.parametrize("writer", ["broadcast"])
+@pytest.mark.parametrize("writer", EXACT)
 def test_a_deposed_primary_that_goes_on_is_not_believed(lossy: Embedded, writer: str) -> None:
     """It was paused with an open transaction of a mere psql and one of a writer, which end when it goes on."""
     region, other = lossy.topology.names[:2]
@@ -134,9 +134,10 @@ def commit(connection: psycopg.Connection[object], outcome: list[str]) -> None:
         outcome.append(str(error))
 
 
-def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(lossy: Embedded) -> None:
+@pytest.mark.parametrize("writer", EXACT)
+def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(lossy: Embedded, writer: str) -> None:
     region, other = lossy.topology.names[:2]
-    with Appending(lossy, "causal") as clients:
+    with Appending(lossy, writer) as clients:
         clients.next_in(region)
         lossy.lose(region)
         clients.next_in(other)

@@ -20,7 +20,7 @@ from kazoo.interfaces import IAsyncResult
 from pghc.chain import Row, successor
 from pghc.cluster import Backend
 from pghc.cluster.local.embedded import Embedded
-from pghc.errors import Behind, ClusterError, Conflict, Indefinite, Unavailable
+from pghc.errors import Behind, ClusterError, Conflict, Indefinite, PghcError, Unavailable
 from pghc.faults.injection import Faults
 from pghc.plumbing import truncation
 from pghc.plumbing.applier import Applier, depose
@@ -35,7 +35,7 @@ from pghc.topology import View
 from pghc.verify.checker import verify_chain
 from pghc.workload import chains, runs
 from pghc.writers import open_writer
-from tests.helpers.appending import check_nothing_lost
+from tests.helpers.appending import check_nothing_lost, held
 from tests.helpers.clusters import leader
 
 pytestmark = pytest.mark.make_test
@@ -350,6 +350,32 @@ def test_5_no_reader_sees_an_entry_before_those_it_depends_on(
         assert reader.recent(10) == (2, [comment, reply])
 
 
+@pytest.mark.parametrize("writer", EXACT)
+def test_5_a_replica_that_lags_serves_nothing_older_than_a_client_has_seen(views, stack, writer):
+    view = views["us-east"]
+    opened = stack.enter_context(open_writer(writer, view))
+    replica = stack.enter_context(Reader(view, "us-east-replica-1", admin=True, timeout=60))
+    first = opened.append(new_id(), 60)
+    chain = opened.store.cursor().chain
+    until(lambda: replica.cursor().chain == chain and replica.last() == first)
+
+    def is_behind() -> bool:
+        with pytest.raises(Behind):
+            replica.reached(second.zk_id, 0.2)
+        return True
+
+    replica.rows("select pg_wal_replay_pause()")
+    try:
+        until(lambda: replica.rows("select pg_get_wal_replay_pause_state()") == [("paused",)])
+        second = opened.append(new_id(), 60)
+        assert replica.recent(10) == (1, [first])
+        until(is_behind)  # a replica that does not answer at once is asked again
+    finally:
+        replica.rows("select pg_wal_replay_resume()")
+    assert replica.reached(second.zk_id) == 2
+    assert replica.recent(10) == (2, [first, second])
+
+
 # 6  The log is truncated below what all regions have applied; numbers go on.
 
 
@@ -563,6 +589,29 @@ def test_7_every_wait_ends_when_a_primary_is_paused(cluster: Backend, views: dic
                 ask()
             assert time.monotonic() - began < 8, "who forgets the timeout waits for 10 s"
     until(lambda: store.cursor() is not None)
+
+
+# 9  An error says whether the write happened.
+
+
+@pytest.mark.parametrize("writer", EXACT)
+def test_9_an_append_that_timed_out_is_indefinite_and_may_still_happen(views, stack, writer):
+    opened = stack.enter_context(open_writer(writer, views["us-east"]))
+    opened.append(new_id(), 60)
+    before, request = opened.sequencer.tip(), new_id()
+    errors = []
+
+    def times_out_in_the_log() -> bool:
+        with pytest.raises(PghcError) as raised:
+            opened.append(request, 1.0)
+        errors.append(raised.value)
+        return opened.sequencer.tip() > before
+
+    with held(opened.store):
+        until(times_out_in_the_log)  # on a busy machine, an attempt may end before it is sent
+    assert not all(error.definite for error in errors)
+    opened.append(new_id(), 60)
+    assert opened.store.entry(request).zk_id == 2
 
 
 def after(cursor: Cursor, row: Row) -> Cursor:

@@ -442,7 +442,10 @@ def test_an_append_keeps_its_time_while_the_cursor_creeps(views: dict[str, View]
 SLACK = 0.5  # seconds: a busy machine's
 
 
-@pytest.mark.parametrize(("writer", "slow"), [("causal", "primary"), ("causal", "zookeeper"), ("locked", "zookeeper")])
+@pytest.mark.parametrize(
+    ("writer", "slow"),
+    [("causal", "primary"), ("broadcast", "primary"), ("causal", "zookeeper"), ("locked", "zookeeper")],
+)
 def test_an_append_keeps_its_time_while_a_server_is_silent(
     cluster: Backend, views: dict[str, View], stack: ExitStack, writer: str, slow: str
 ) -> None:
