@@ -26,7 +26,7 @@ def run(tmp_path):
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(f"import pytest\n{source}")
         command = [sys.executable, "-m", "pytest", "tests", "-v", "-p", "xdist", *options]
-        for plugin in ("selection",):
+        for plugin in ("selection", "timing"):
             shutil.copy(TESTS / f"{plugin}.py", tmp_path / "tests")
             command += ["-p", f"tests.{plugin}"]
         (tmp_path / "tests/__init__.py").touch()
@@ -76,3 +76,12 @@ def test_one_process_runs_a_whole_file_unless_it_is_spread(run):
     output = run({whole: source, spread: source}, "-n", "2", *BY_FILE.split())
     ran = set(re.findall(r"^\[(gw\d)\] .* PASSED tests/(.*)::", output, re.MULTILINE))
     assert sorted(file for _, file in ran) == [spread, spread, whole]
+
+
+def test_a_run_in_several_processes_prints_the_time_of_each_file_with_its_fixtures(run):
+    fixture = "import time\n@pytest.fixture\ndef pause(): time.sleep(0.2); yield; time.sleep(0.2)\n"
+    files = {"test_a.py": "def test_a(): pass", "test_b.py": f"{fixture}def test_b(pause): time.sleep(0.2)"}
+    lines = re.findall(r"^ *([\d.]+) tests/(\S+)$", run(files, "-n", "2"), re.MULTILINE)
+    seconds_of_file = {file: float(seconds) for seconds, file in lines}
+    assert seconds_of_file.keys() == files.keys()
+    assert seconds_of_file["test_b.py"] >= 0.6
