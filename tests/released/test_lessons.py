@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import json
+import tarfile
 from collections.abc import Iterator
+from io import BytesIO
 from pathlib import Path
 
 import pytest
 
+from tests.helpers import ROOT
 from tests.helpers.git import git
-from tests.helpers.lessons_run import in_kernel
+from tests.helpers.lessons_run import NOTEBOOKS, in_kernel
 from tests.helpers.release import NEWEST, RELEASES
 
 pytestmark = pytest.mark.timeout(900)
@@ -20,20 +24,63 @@ REPLACED = dict.fromkeys(("5e271eb", "dea548e", "c40578d"), ("05-common", "06-an
 REPLACED["c38fe18"] = ("05-common", "05-early", "06-anomaly", "14-truncate")
 
 
+def files_in(release: str) -> dict[Path, bytes]:
+    """The lessons and solutions of a release. Empty if git lacks it."""
+    archive = git("archive", release, "notebooks")
+    if not archive:
+        return {}
+    with tarfile.open(fileobj=BytesIO(archive)) as tar:
+        return {Path(member.name): tar.extractfile(member).read() for member in tar if member.isfile()}
+
+
+def todays_files() -> dict[Path, bytes]:
+    paths = [*NOTEBOOKS.glob("[0-9]-*/*.ipynb"), *NOTEBOOKS.glob("solutions/*.py")]
+    return {path.relative_to(ROOT): path.read_bytes() for path in paths}
+
+
+def code_of_lessons(files: dict[Path, bytes]) -> dict[Path, tuple[str, ...]]:
+    """All that runs of each lesson: its code cells and its solutions."""
+    code = {}
+    for lesson in files:
+        if lesson.suffix == ".ipynb":
+            cells = json.loads(files[lesson])["cells"]
+            sources = ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
+            solutions = [files[path].decode() for path in files if path.match(f"solutions/{lesson.name[:2]}*.py")]
+            code[lesson] = (*sources, *sorted(solutions))
+    return code
+
+
 def lessons() -> Iterator[object]:
-    """The lessons of each release. CI runs the newest release's core course without Kubernetes."""
+    """Each distinct lesson once, from the newest release that has it. tests/notebooks and tests/kind play today's."""
+    played = set(code_of_lessons(todays_files()).values())
     for release in RELEASES:
-        listed = git("ls-tree", "-r", "--name-only", release, "notebooks/")
-        if not listed:  # one test says that the commit is missing
+        files = files_in(release)
+        if not files:  # one test says that the commit is missing
             yield pytest.param(release, Path(), None, marks=pytest.mark.slow, id=release)
-            continue
-        for file in (Path(line) for line in listed.decode().splitlines() if line.endswith(".ipynb")):
-            on_kind = file.name.startswith(ON_KIND)
-            marks = [pytest.mark.kind if on_kind else pytest.mark.slow]
-            if on_kind or release != NEWEST or file.parent.name != "1-core":
-                marks.append(pytest.mark.exhaustive("an older release"))
-            backend = "running_kind" if on_kind else "running_cluster"
-            yield pytest.param(release, file, backend, marks=marks, id=f"{release}-{file.stem}")
+        for file, code in code_of_lessons(files).items():
+            if code not in played:
+                played.add(code)
+                yield case_of(release, file)
+
+
+def case_of(release: str, file: Path) -> object:
+    on_kind = file.name.startswith(ON_KIND)
+    marks = [pytest.mark.kind if on_kind else pytest.mark.slow]
+    if on_kind or release != NEWEST or file.parent.name != "1-core":
+        marks.append(pytest.mark.exhaustive("each run has the newest release's core course, without Kubernetes"))
+    backend = "running_kind" if on_kind else "running_cluster"
+    return pytest.param(release, file, backend, marks=marks, id=f"{release}-{file.stem}")
+
+
+def test_a_lesson_is_distinct_if_its_code_or_its_solution_differs_but_not_if_its_text_does():
+    def code(text="Read this", cell="run()", solution=b"answer = 1"):
+        cells = [{"cell_type": "markdown", "source": [text]}, {"cell_type": "code", "source": [cell]}]
+        notebook = json.dumps({"cells": cells}).encode()
+        return code_of_lessons({Path("01-first.ipynb"): notebook, Path("solutions/01-answer.py"): solution})
+
+    assert code(text="Read that") == code()
+    assert code(cell="walk()") != code()
+    assert code(solution=b"answer = 2") != code()
 
 
 @pytest.mark.parametrize(("release", "file", "backend"), [*lessons()])
