@@ -23,7 +23,7 @@ from pghc.cluster.probes import probe
 from pghc.errors import PghcError
 from tests.helpers.clusters import embedded, unfork
 
-pytest_plugins = ["tests.selection", "tests.timing"]
+pytest_plugins = ["tests.parts", "tests.selection", "tests.timing"]
 
 # Whatever starts the tests may ignore Ctrl-C, as a shell does for what runs in the background; processes inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)

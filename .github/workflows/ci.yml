@@ -13,7 +13,7 @@ concurrency:
 jobs:
   test:
     runs-on: ${{ matrix.os }}
-    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 90 }}
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
@@ -28,7 +28,7 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: requirements/*.txt
-      - run: bash .ci/run ${{ github.event_name == 'schedule' && 'checks quick weekly' || 'checks quick rest' }}
+      - run: bash .ci/run checks quick rest
         env:
           PYTHON: python${{ matrix.python }}
   macos: # the README's commands without Docker
@@ -61,7 +61,7 @@ jobs:
       - run: docker run --rm --network none pghc-lab pghc demo --fast
   kind:
     runs-on: ${{ matrix.os }}
-    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 60 }}
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
@@ -77,7 +77,7 @@ jobs:
           cache-dependency-path: requirements/*.txt
       - run: docker info # without an engine this job fails, and is not skipped
       - run: sudo sysctl fs.inotify.max_user_instances=512
-      - run: bash .ci/run ${{ github.event_name == 'schedule' && 'weekly_kind' || 'kind' }}
+      - run: bash .ci/run kind
         env:
           PYTHON: python3.11
           PGHC_KIND_LOGS: ${{ runner.temp }}/kind-logs
@@ -85,5 +85,47 @@ jobs:
         if: failure()
         with:
           name: kind-logs-${{ matrix.os }}
+          path: ${{ runner.temp }}/kind-logs
+          retention-days: 14
+  exhaustive:
+    if: github.event_name == 'schedule'
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
+        stage:
+          - weekly_quick
+          - weekly_copies
+          - weekly_releases
+          - weekly_course
+          - weekly_explore
+          - weekly_others
+          - weekly_early_kind
+          - weekly_late_kind
+          - weekly_releases_kind
+          - weekly_image_kind
+          - weekly_others_kind
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests run released commits
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+          cache: pip
+          cache-dependency-path: requirements/*.txt
+      - run: docker info # without an engine this job fails, and is not skipped
+      - run: sudo sysctl fs.inotify.max_user_instances=512
+      - run: scripts/browser.sh
+      - run: bash .ci/run ${{ matrix.stage }}
+        env:
+          PYTHON: python3.11
+          PGHC_KIND_LOGS: ${{ runner.temp }}/kind-logs
+      - uses: actions/upload-artifact@v4
+        if: failure() && endsWith(matrix.stage, '_kind')
+        with:
+          name: ${{ matrix.stage }}-logs-${{ matrix.os }}
           path: ${{ runner.temp }}/kind-logs
           retention-days: 14

@@ -12,6 +12,7 @@ import yaml
 
 from tests.helpers import ROOT
 from tests.helpers.scripted import WAIT, Machine
+from tests.parts import ON_KIND, WITHOUT_KIND
 
 
 @pytest.fixture
@@ -70,7 +71,7 @@ def test_only_a_stage_on_kubernetes_can_be_skipped(stand_ins):
 def test_the_workflow_runs_kind_in_a_job_of_its_own_and_keeps_its_logs():
     jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
     *_, run, upload = jobs["kind"]["steps"]
-    assert re.findall(r"'(\w*kind)'", run["run"]) == ["weekly_kind", "kind"]
+    assert run["run"] == "bash .ci/run kind"
     assert "kind" not in jobs["test"]["steps"][-1]["run"]
     assert (upload["if"], upload["with"]["path"]) == ("failure()", run["env"]["PGHC_KIND_LOGS"])
 
@@ -130,6 +131,18 @@ def test_each_job_of_the_workflow_tests_its_own_python(stand_ins: Machine) -> No
 def test_only_the_weekly_stages_ask_for_the_exhaustive_tests(stand_ins, stage, markers):
     stand_ins.run("../.ci/run", stage)
     assert f"{markers}\n" in stand_ins.installs.read_text()
+
+
+def test_the_workflow_runs_every_part_of_the_exhaustive_tests(stand_ins):
+    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["exhaustive"]
+    assert "bash .ci/run ${{ matrix.stage }}" in [step.get("run") for step in job["steps"]]
+    for stage in job["strategy"]["matrix"]["stage"]:
+        assert stand_ins.run("../.ci/run", stage).returncode == 0
+    assert stand_ins.installs.read_text().splitlines() == [
+        "make --keep-going test WHICH=essential or django",
+        *(f"make pytest WHICH=exhaustive and not kind TESTS=--part={part}" for part in WITHOUT_KIND),
+        *(f"test.sh -m kind and exhaustive --part={part}" for part in ON_KIND),
+    ]
 
 
 def test_a_linter_that_cannot_be_installed_is_skipped_and_named(machine: Machine) -> None:

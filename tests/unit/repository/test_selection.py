@@ -26,7 +26,7 @@ def run(tmp_path):
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(f"import pytest\n{source}")
         command = [sys.executable, "-m", "pytest", "tests", "-v", "-p", "xdist", *options]
-        for plugin in ("selection", "timing"):
+        for plugin in ("parts", "selection", "timing"):
             shutil.copy(TESTS / f"{plugin}.py", tmp_path / "tests")
             command += ["-p", f"tests.{plugin}"]
         (tmp_path / "tests/__init__.py").touch()
@@ -61,6 +61,15 @@ def test_make_test_has_the_unit_tests_and_the_marked_ones_unless_they_are_long(r
         "test_d.py": "raise ImportError('a file without the mark is not even imported')",
     }
     assert passed(run(files, "-m", "essential")) == ["unit", "marked"]
+
+
+@pytest.mark.parametrize(("part", "test"), [("releases", "old"), ("others", "new"), ("others_kind", "new_on_kind")])
+def test_a_test_is_in_one_part_even_if_no_part_names_its_folder(run, part, test):
+    files = {
+        "released/test_a.py": "def test_old(): pass",
+        "new/test_b.py": "def test_new(): pass\n@pytest.mark.kind\ndef test_new_on_kind(): pass",
+    }
+    assert passed(run(files, f"--part={part}")) == [test]
 
 
 @pytest.mark.parametrize("pattern", SPREAD)
