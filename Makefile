@@ -85,8 +85,13 @@ servers: all
 
 # The tests that WHICH selects, without the checks
 .PHONY: pytest
-pytest: servers
+pytest: servers .venv/.compiled
 	$(PYTEST) -m "$(WHICH)" $(TESTS)
+
+# In a new .venv, every process of pytest would compile the same modules at the same time. Errors show again in the real run
+.venv/.compiled: | all
+	@.venv/bin/python -m pytest --collect-only -m "$(WHICH)" $(TESTS) >/dev/null 2>&1 || true
+	@touch $@
 
 .PHONY: all
 all: ## Make .venv with all packages. The other targets do this themselves.
