@@ -23,6 +23,9 @@ SPREAD = (
 #: Unit tests fail soonest. On Kubernetes, the cluster itself is tested before the lessons use it.
 FIRST = ("unit/*", "kind/*")
 
+#: A test with one of these fixtures starts the cluster of its process, which then runs until the end.
+WITH_CLUSTER = {"running_cluster", "lesson", "exercise", "named_cluster"}
+
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Every process imports every file that it collects, which takes seconds."""
@@ -87,18 +90,20 @@ def _rank(path: Path) -> int:
 
 
 def _sort(items: list[pytest.Item]) -> None:
-    """Long files come early, so that at the end no process works alone.
+    """Files without the shared cluster come first, because five idle clusters take half a core.
 
-    A slow test counts as five others, and the run of a lesson as twenty.
+    Then long files come early, so that at the end no process works alone. A slow test counts as five others, and the
+    run of a lesson as twenty.
     """
     length = Counter[Path]()
     for item in items:
         length[item.path] += 5 if item.get_closest_marker("slow") else 1
     length.update(dict.fromkeys({item.path for item in items if "lesson" in item.fixturenames}, 20))
+    with_cluster = {item.path for item in items if WITH_CLUSTER.intersection(item.fixturenames)}
 
-    def place(item: pytest.Item) -> tuple[bool, int, int, Path]:
+    def place(item: pytest.Item) -> tuple[bool, int, bool, int, Path]:
         pauses_kubernetes = item.path.match("kind/test_clusters.py")  # other tests would have to wait for it
-        return pauses_kubernetes, _rank(item.path), -length[item.path], item.path
+        return pauses_kubernetes, _rank(item.path), item.path in with_cluster, -length[item.path], item.path
 
     items.sort(key=place)
 

@@ -83,16 +83,22 @@ def test_a_lesson_is_distinct_if_its_code_or_its_solution_differs_but_not_if_its
     assert code(solution=b"answer = 2") != code()
 
 
-@pytest.mark.parametrize(("release", "file", "backend"), [*lessons()])
-def test_a_released_lesson_runs_to_its_end_and_accepts_its_solutions(release, file, backend, files_of, request):
-    notebook = files_of(release) / file
+@pytest.fixture
+def named_cluster(release, backend, files_of, request):
+    files_of(release)  # skips the test if the commit is missing
     cluster = request.getfixturevalue(backend)
     cluster.up()
+    return cluster
+
+
+@pytest.mark.parametrize(("release", "file", "backend"), [*lessons()])
+def test_a_released_lesson_runs_to_its_end_and_accepts_its_solutions(release, file, files_of, named_cluster):
+    notebook = files_of(release) / file
     number = file.name[:2]
     solutions = sorted(files_of(release).glob(f"notebooks/solutions/{number}*.py"))
     solutions = [each for each in solutions if each.stem not in REPLACED.get(release, ())]
     assert solutions
-    with in_kernel(notebook, notebook.parent, cluster) as lesson:
+    with in_kernel(notebook, notebook.parent, named_cluster) as lesson:
         lesson.execute()  # fails at the first cell that does
         for solution in solutions:
             lesson.inject(solution.read_text(), pop=True)

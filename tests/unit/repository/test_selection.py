@@ -72,6 +72,14 @@ def test_a_test_is_in_one_part_even_if_no_part_names_its_folder(run, part, test)
     assert passed(run(files, f"--part={part}")) == [test]
 
 
+def test_no_cluster_idles_during_the_files_that_need_none(run):
+    files = {
+        "test_a.py": "@pytest.fixture\ndef running_cluster(): pass\ndef test_with(running_cluster): pass",
+        "test_b.py": "def test_without(): pass",
+    }
+    assert passed(run(files)) == ["without", "with"]
+
+
 @pytest.mark.parametrize("pattern", SPREAD)
 def test_every_file_that_is_spread_exists(pattern):
     assert any(TESTS.glob(pattern))
