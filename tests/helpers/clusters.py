@@ -13,6 +13,7 @@ import pytest
 from pghc.cluster import Backend, NodeStatus
 from pghc.cluster._chain import bootstrap
 from pghc.cluster._chain.mesh import is_forked
+from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.local.ports import choose_ports
 from pghc.cluster.topologies import load
@@ -85,14 +86,16 @@ def near() -> Topology:
     return replace(topology, delays_ms={pair: delay / 8 for pair, delay in topology.delays_ms.items()})
 
 
-def _cheapen_logins(backend: Backend) -> None:
+def _cheapen_logins(backend: Embedded) -> None:
     """Hash the same passwords with one round instead of 4,096: the tests open thousands of connections."""
+    replicator_password = ClusterDirectory(backend.directory).cluster().replicator_password
     for view in map(backend.view, backend.topology.names):
         with Primary(view, admin=True, timeout=60) as primary, primary.connection("hash passwords") as connection:
             connection.execute("set scram_iterations = 1")
             for role, password in (
                 ("pghc", view.credentials.password),
                 ("pghc_admin", view.credentials.admin_password),
+                ("replicator", replicator_password),
             ):
                 connection.execute(f"alter role {role} password '{password}'".encode())
 

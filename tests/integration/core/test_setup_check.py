@@ -36,6 +36,7 @@ unix_socket_directories = ''
 listen_addresses = '127.0.0.1'
 shared_buffers = 32MB
 autovacuum = off
+scram_iterations = 1  # the tests log in thousands of times
 wal_retrieve_retry_interval = 100ms
 max_logical_replication_workers = 8
 max_worker_processes = 12
@@ -65,6 +66,7 @@ class Server:
         stack.callback(self.run, "pg_ctl", "stop", "-D", "data", "-m", "immediate")
         with self.connect("postgres") as db:
             self.version = db.info.server_version // 10_000
+            db.execute(f"alter role postgres password '{self.password}'")  # with fewer iterations than initdb's
             for role in ("app", '"The Owner"', "carrier"):
                 db.execute(f"create role {role} login password '{self.password}'")
 
