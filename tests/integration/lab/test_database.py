@@ -341,9 +341,8 @@ def test_a_database_waits_for_room_while_other_programs_have_it(cluster, db, mon
 
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", [f"{EU}-primary", pytest.param(EU, marks=pytest.mark.exhaustive("a larger loss"))])
-def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer_replicates(lossy, lost):
-    lab = Lab(lossy)
-    lab.restore()
+def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer_replicates(cluster, views, lost):
+    lab = Lab(cluster)
     with lab.database(SCHEMA) as db:
         db[US].execute("insert into account values (1, 100)")
         assert db.settle()
@@ -355,7 +354,7 @@ def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer
         with pytest.raises(ClusterError, match="no longer replicates"):
             db.settle()
         assert db[US].execute("select balance from account").fetchall() == [(100,)]
-    assert traces(lossy) == set()
+    assert traces(cluster) == set()
     with lab.database(SCHEMA) as db:
         db[EU].execute("insert into account values (1, 5)")
         assert db.settle()
