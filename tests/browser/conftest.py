@@ -33,7 +33,8 @@ def chromium() -> Iterator[Browser]:
     if found is None:
         pytest.skip("no Chromium is installed: scripts/browser.sh installs Debian's")
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=found, args=["--no-sandbox"])
+        # Emulating a GPU takes more time than drawing without one
+        browser = playwright.chromium.launch(executable_path=found, args=["--no-sandbox", "--disable-gpu"])
         yield browser
         browser.close()
 
