@@ -138,7 +138,7 @@ def test_faults_are_drawn_and_repair_all_ends_them(page: Page, cluster: Embedded
     until("every server answers", lambda: cluster.status().healthy, SECONDS)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("a further state of the live page")
 def test_the_keyboard_alone_breaks_causality_and_cuts_a_link(page: Page) -> None:
     def tab_to(selector: str, within: int = 60) -> None:
         for _ in range(within):
@@ -317,6 +317,7 @@ def test_on_a_phone_the_actions_of_a_server_appear_beside_the_finger(chromium: B
         expect(part(page, "headline")).to_be_in_viewport(ratio=1)
 
 
+@pytest.mark.exhaustive("a further state of the live page")
 def test_on_a_phone_waiting_appends_leave_room_for_stored_entries(chromium: Browser, tmp_path: Path) -> None:
     with told(chromium, tmp_path, width=390, height=844) as (page, put):
         now = 1000 * time.time()
@@ -568,6 +569,7 @@ def test_where_the_system_wants_no_motion_nothing_moves(chromium: Browser) -> No
         assert not page.locator("canvas").evaluate(moving)
 
 
+@pytest.mark.exhaustive("a further state of the live page")
 def test_a_resting_page_is_drawn_at_once_in_its_new_width_and_colours(chromium: Browser) -> None:
     with serving(show.replay(RECORDED)) as address, looking(chromium, address, color_scheme="light") as page:
         page.emulate_media(color_scheme="dark")
@@ -579,6 +581,7 @@ def test_a_resting_page_is_drawn_at_once_in_its_new_width_and_colours(chromium: 
         until("the chains have the new width", lambda: page.evaluate(fits))
 
 
+@pytest.mark.exhaustive("a further state of the live page")
 def test_after_a_slow_frame_the_page_leaves_time_for_clicks_and_rests_for_two_seconds_at_most(
     chromium: Browser,
 ) -> None:

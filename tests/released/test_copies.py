@@ -11,7 +11,8 @@ from urllib.parse import unquote
 import pytest
 
 from pghc.cli.copies import CHECKOUT, RECORD, find
-from tests.helpers.release import environment
+from tests.helpers.cases import exhaustive_except
+from tests.helpers.release import NEWEST, environment, older_releases_are_exhaustive
 
 #: For each release, the function that makes a copy.
 COPYING = {
@@ -23,6 +24,7 @@ COPYING = {
     "c40578d": "pghc.cli.copies import update",
     "c38fe18": "pghc.cli.copies import update",
 }
+WITH_FOLDERS = ["997a494", "5e271eb", "dea548e", "c40578d", "c38fe18"]
 #: The releases whose lessons have no folders.
 without_folders = pytest.mark.parametrize("commit", ["2fb4eb7", "0808f06"], indirect=True)
 
@@ -63,6 +65,7 @@ def fresh(tmp_path: Path) -> dict[str, bytes]:
     return contents(find(tmp_path / "fresh").directory)
 
 
+@older_releases_are_exhaustive
 def test_an_untouched_copy_becomes_a_new_one(copy: Path, fresh: dict[str, bytes]) -> None:
     assert find(copy).start == "README.md"
     assert contents(copy) == fresh
@@ -102,7 +105,7 @@ def test_an_edited_start_page_stays_and_the_new_one_beside_it_is_opened_each_tim
     assert find(copy).start == start
 
 
-@pytest.mark.parametrize("commit", ["997a494", "5e271eb", "dea548e", "c40578d", "c38fe18"], indirect=True)
+@pytest.mark.parametrize("commit", exhaustive_except(WITH_FOLDERS, [NEWEST], "an older release"), indirect=True)
 def test_edited_lessons_stay_and_todays_version_of_each_is_there_too(copy: Path, fresh: dict[str, bytes]) -> None:
     for lesson in copy.rglob("*.ipynb"):
         edit(lesson)
@@ -116,6 +119,7 @@ def test_edited_lessons_stay_and_todays_version_of_each_is_there_too(copy: Path,
     assert find(copy).new == 0
 
 
+@older_releases_are_exhaustive
 def test_the_lessons_of_a_checkout_are_opened_as_they_are(released: Path) -> None:
     for directory in (released / "notebooks", CHECKOUT):
         before = contents(directory)

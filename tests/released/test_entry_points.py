@@ -10,7 +10,7 @@ import pytest
 
 from pghc._host import server_programs
 from tests.helpers import ROOT
-from tests.helpers.release import environment
+from tests.helpers.release import environment, older_releases_are_exhaustive
 from tests.released.interfaces import is_public_module
 
 IS_MAIN = 'if __name__ == "__main__":'
@@ -32,6 +32,7 @@ def python(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, env=environment(ROOT), capture_output=True, text=True, timeout=240, check=False)
 
 
+@older_releases_are_exhaustive
 def test_every_released_entry_point_has_a_file_that_runs(commit: str, released: Path) -> None:
     names = []
     for path in released.glob("pghc/**/*.py"):

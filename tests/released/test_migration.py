@@ -19,8 +19,6 @@ from pghc.verify.audit import audit_regions
 from tests.helpers import ROOT
 from tests.helpers.release import environment, pghc, unpack
 
-pytestmark = pytest.mark.slow
-
 #: The last version whose clusters have format 1.
 OLDER = "339f74f"
 
@@ -36,6 +34,7 @@ def valid_part(rows: list[list]) -> list[list]:
     return list(takewhile(lambda row: tuple(row) == next(expected), rows))
 
 
+@pytest.mark.exhaustive("it starts two clusters, for data from before the first release")
 def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Path) -> None:
     tree, directory = tmp_path / "code", tmp_path / "cluster"
     tree.mkdir()
@@ -69,7 +68,6 @@ def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Pat
         shutil.rmtree(older_data(directory), ignore_errors=True)
 
 
-@pytest.mark.exhaustive("a rare condition of the servers")
 def test_an_older_cluster_that_still_runs_is_left_alone(tmp_path: Path) -> None:
     """Its supervisor holds the lock in the directory."""
     (tmp_path / "cluster.json").write_text('{"format": 1, "replicator_password": ""}')

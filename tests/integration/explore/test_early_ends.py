@@ -97,7 +97,7 @@ def test_a_crash_of_the_server_gives_the_report_and_then_the_error(tmp_path, tem
     assert "Correct the server" in err.read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("each run has a signal and the crash of a server")
 def test_a_closed_standard_error_does_not_lose_the_report(tmp_path):
     (tmp_path / "all.sql").write_text(f"{SCHEMA}\n-- name: count\n{COUNT};")
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}

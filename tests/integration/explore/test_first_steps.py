@@ -103,6 +103,7 @@ def test_other_databases_are_named_and_no_page_has_the_password(monkeypatch, cap
     assert passwords[0] not in result.html()
 
 
+@pytest.mark.exhaustive("it starts Postgres for a rare set-up")
 def test_asyncpg_gets_the_line_that_it_needs():
     migrate = """echo "connect() got an unexpected keyword argument 'sslmode'"; exit 1"""
     with pytest.raises(BadInput, match=r"asyncpg.*query=\{\}"):

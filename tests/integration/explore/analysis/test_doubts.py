@@ -162,6 +162,7 @@ def test_a_delete_that_never_ran_names_the_operations_that_it_places_until_the_u
     assert f"Accepted\n  [{NO_DELETE}] Reason: A new user has no settings." in str(accepted)
 
 
+@pytest.mark.exhaustive("a further variant of accepting a write that never ran")
 def test_no_entry_for_another_write_table_or_operation_settles_a_delete_that_never_ran(explored):
     names = ["no row: sign up", "no update: setting", "no delete: prize for sign up", "no delete: setting for win"]
     result = explored({"sign up": SIGN_UP, "win": WIN}, accept=dict.fromkeys(names, "Known."), repeats=0)
@@ -175,6 +176,7 @@ def test_each_write_that_never_ran_is_told_and_accepted_by_itself(explored):
     assert (result.plan.anywhere, reasons(result)) == ((), [("no update", "prize")])
 
 
+@pytest.mark.exhaustive("a further variant of accepting a write that never ran")
 def test_the_name_of_a_delete_from_a_view_does_not_accept_a_delete_from_a_table_that_the_view_reads(explored):
     work = {
         "sign up": """delete from winner where who = 'bob'; insert into setting values (gen_random_uuid());
@@ -184,6 +186,7 @@ def test_the_name_of_a_delete_from_a_view_does_not_accept_a_delete_from_a_table_
     assert (result.plan.anywhere, reasons(result), result.unused) == ((), [("no delete", "prize")], [])
 
 
+@pytest.mark.exhaustive("a further variant of accepting a write that never ran")
 def test_the_warning_about_a_table_that_a_view_reads_does_not_settle_a_delete_from_the_view(explored):
     body = "delete from winner where who = 'bob'; insert into setting values (gen_random_uuid()); delete from prize"
     result = explored({"sign up": body}, accept={"no row: sign up": "Known."}, repeats=0)
@@ -191,6 +194,7 @@ def test_the_warning_about_a_table_that_a_view_reads_does_not_settle_a_delete_fr
     assert '"sign up" has a delete from winner that never ran' in str(result)
 
 
+@pytest.mark.exhaustive("a further variant of accepting a write that never ran")
 def test_the_name_for_a_table_that_looks_like_a_list_accepts_only_that_table(explored):
     tables = ['"Prize, for review"', "prize"]
     body = "".join(f"delete from {table} where false; insert into {table} default values;" for table in tables)
@@ -210,6 +214,7 @@ def test_a_write_that_never_ran_is_no_reason_for_a_group_that_a_finding_needs(ex
     assert (result.plan.groups, result.plan.reasons) == ((("sign up",),), ())
 
 
+@pytest.mark.exhaustive("a further variant of accepting a write that never ran")
 def test_an_accepted_write_without_a_row_does_not_settle_an_insert_that_never_ran(explored):
     upsert = "insert into setting values ('ann', 'dark') on conflict (who) do update set theme = 'light'"
     result = explored({"save": upsert}, accept={"no row: save": "Known."}, repeats=0)

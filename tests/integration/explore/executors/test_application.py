@@ -335,6 +335,7 @@ def test_a_wrong_set_up_is_refused_with_its_output(options, message):
         explore(TABLE, **{"operations": {"a": "true"}, "timeout": TIMEOUT} | options)
 
 
+@pytest.mark.exhaustive("it starts Postgres for a rare set-up")
 def test_a_postgres_without_auto_explain_is_told_to_install_contrib(monkeypatch):
     monkeypatch.setitem(statement_log.SETTINGS, "session_preload_libraries", "absent")
     with pytest.raises(ClusterError, match=r"(?s)lacks the module absent.*contrib"):

@@ -102,9 +102,15 @@ def test_repeats_bound_the_search_and_the_plan_says_so(explored):
     [
         f"{SIT}; select 'winner' where {SEATS} = 4",
         f"insert into seat select from generate_series(1, case when {SEATS} = 3 then 2 else 1 end)",
-        "update job set state = state || '!' where id = 1; insert into seat select from job where state = 'new!!!!'",
-        f"{SIT}; select ({SEATS} < 4) || '-' || gen_random_uuid()",
-        f"{SIT}; select now() + case when {SEATS} < 4 then interval '90 days' else '14 days' end",
+        pytest.param(
+            "update job set state = state || '!' where id = 1; "
+            "insert into seat select from job where state = 'new!!!!'",
+            marks=VARIANT,
+        ),
+        pytest.param(f"{SIT}; select ({SEATS} < 4) || '-' || gen_random_uuid()", marks=VARIANT),
+        pytest.param(
+            f"{SIT}; select now() + case when {SEATS} < 4 then interval '90 days' else '14 days' end", marks=VARIANT
+        ),
     ],
     ids=["first answer", "more rows", "ignored counter", "beside a UUID", "time"],
 )
@@ -112,6 +118,7 @@ def test_a_threshold_shows_in_any_part_of_an_effect(explored, body):
     assert not explored({"sit": body}, ignore=["job.state"], repeats=5)
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_value_that_doubles_ends_its_walk(explored):
     quote = (
         "insert into purchase select count(*), repeat('x', 9000) || coalesce(string_agg(state, ''), '') from purchase"
@@ -130,7 +137,7 @@ def test_two_operations_meet_on_the_row_of_one_client(explored):
     "work",
     [
         {"sit": SIT, "read": f"select 'full' where {SEATS} > 5"},
-        {**LATER["place, pay"], "read": "select id from purchase where state = 'shipped'"},
+        pytest.param({**LATER["place, pay"], "read": "select id from purchase where state = 'shipped'"}, marks=VARIANT),
     ],
     ids=["threshold", "workflow"],
 )
@@ -255,6 +262,7 @@ def test_a_pair_that_stays_unknown_is_not_split_over_two_groups(explored):
     assert ("a", "b") in result.plan.groups
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_the_plan_names_operations_that_missed_each_other_by_their_ids(explored):
     result = explored({"note": "insert into note (job) values (1)", "drop": "delete from job where id = 2"}, repeats=1)
     assert result.plan.anywhere == ("note", "drop")

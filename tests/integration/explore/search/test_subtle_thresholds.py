@@ -28,6 +28,7 @@ def test_a_word_that_changes_beside_a_counter_is_a_threshold(explored):
     assert result["order", "order"].plain == "unserial"
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 def test_a_further_statement_that_finds_a_row_is_a_threshold(explored):
     sit = f"{SIT} returning 'seated' as state; select 'winner' as prize where {SEATS} = 4"
     assert explored({"sit": sit}, repeats=5)["sit", "sit"].plain == "unserial"
@@ -44,6 +45,7 @@ def noting(value):
     return f"insert into note (body) select ({value})::text"
 
 
+@pytest.mark.exhaustive("a further kind of threshold")
 @pytest.mark.parametrize("origin", ["now()", "timestamptz '2030-01-01 09:00Z'"])
 def test_a_time_that_moves_by_minutes_is_a_threshold(explored, origin):
     due = noting(f"{origin} + case when (select count(*) from note) < 3 then interval '30 min' else '60 min' end")
