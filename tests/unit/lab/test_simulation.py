@@ -187,7 +187,6 @@ def test_a_shrunk_run_needs_each_of_its_steps(raft):
     [
         ("self.waiting[request] = client", "1 / 0", r"ZeroDivisionError.*line \d+: 1 / 0"),
         ("self.waiting[request] = client", "while True: len('')", r"never ends.*on_request, line \d+: while True"),
-        ("self.alarm = self.clock.now() + 0.2", "pass", "never rest"),
         ("number=number", "number=str(number)", "An answer is malformed"),
         ('self.send(sender, "vote")', 'self.send("X", "vote")', "neither another server nor a client"),
         ("network, disk, clock):", "network, disk):", "A server takes name, others, network, disk and clock"),
@@ -200,6 +199,15 @@ def test_a_slip_is_explained(raft, monkeypatch, part, instead, said):
     result = checks.raft_simulation(raft(part, instead)["Server"], runs=20)
     assert result.passed is False
     assert re.search(said, result.text), result
+
+
+def test_only_a_server_that_never_rests_reaches_the_limit_of_a_step(raft, monkeypatch):
+    monkeypatch.setattr("pghc.lab._raft.world.CALLS_PER_STEP", 2000)  # the shrinker reaches it many times
+    assert checks.raft_simulation(raft()["Server"], runs=20).passed
+    restless = raft("self.alarm = self.clock.now() + 0.2", "pass")["Server"]
+    result = checks.raft_simulation(restless, runs=20)
+    assert result.passed is False
+    assert "never rest" in result.text
 
 
 def test_state_outside_the_server_is_named_as_a_cause(raft):
