@@ -22,8 +22,8 @@ from tests.helpers.waiting import until
 pytestmark = [
     pytest.mark.slow,
     older_releases_are_exhaustive,
-    pytest.mark.timeout(900),
-]  # a test may include the set-up
+    pytest.mark.timeout(900),  # a test may include the set-up
+]
 
 
 @pytest.fixture(scope="module")

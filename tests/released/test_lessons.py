@@ -66,8 +66,8 @@ def lessons() -> Iterator[object]:
 def case_of(release: str, file: Path) -> object:
     on_kind = file.name.startswith(ON_KIND)
     marks = [pytest.mark.kind if on_kind else pytest.mark.slow]
-    if on_kind or release != NEWEST or file.parent.name != "1-core":
-        marks.append(pytest.mark.exhaustive("each run has the newest release's core course, without Kubernetes"))
+    if (release, file.stem) != (NEWEST, "04-total-order"):
+        marks.append(pytest.mark.exhaustive("each run has the newest release's lesson 04, which builds on 01 to 03"))
     backend = "running_kind" if on_kind else "running_cluster"
     return pytest.param(release, file, backend, marks=marks, id=f"{release}-{file.stem}")
 
