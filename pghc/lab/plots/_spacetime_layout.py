@@ -122,7 +122,7 @@ def lay_out(
         has_rows_behind_refused=bool(waits),
         has_held_rows=bool(held),
         heading=_refusal_heading(messages, waits) or _order_heading(messages, inverted, held),
-        description=_description(regions, messages, waits, held),
+        description=_description(regions, messages, waits, held, _time_span(messages, waits, cut).begin),
     )
 
 
@@ -289,14 +289,15 @@ def _fate(message: Message, region: str, waits: Times) -> Fate:
     return Fate.NEVER_SEEN
 
 
-def _description(regions: Sequence[str], messages: Sequence[Message], waits: Times, held: Times) -> str:
-    """The first writes and their fate in each other region, in words."""
+def _description(regions: Sequence[str], messages: Sequence[Message], waits: Times, held: Times, begin: float) -> str:
+    """The first writes and their fate in each other region, in words. ``begin``: the start of the time axis."""
     described = []
     for message in messages[:DESCRIBED_WRITES]:
         if message.origin not in message.seen:
             continue
         fates = [_describe_fate(message, region, waits, held) for region in regions if region != message.origin]
-        described.append(", ".join([f"{message.label} written in {message.origin}", *fates]))
+        written = f"{message.label} written in {message.origin} at {message.seen[message.origin] - begin:.0f} ms"
+        described.append(", ".join([written, *fates]))
     return "; ".join(described)
 
 

@@ -72,6 +72,7 @@ def test_a_write_that_waits_for_an_earlier_one_is_drawn_with_its_arrival_its_wai
     held = Message("reply", "eu-west", {**REPLY.seen, "ap-south": 526}, arrived={"us-east": 100, "ap-south": 126})
     plot = plots.spacetime(REGIONS, [COMMENT, held])
     assert plot.heading.endswith("because ap-south held back the write “reply”")
+    assert "reply written in eu-west at 60 ms" in plot.alt
     assert "arrived in ap-south after 66 ms and waited 400 ms" in plot.alt
     at = {text.get_text(): text.xy[0] for text in plot.axes[0].texts}
     assert [at["reply is held back for 400 ms"], at["comment arrives"]] == [326, 520]
