@@ -1,4 +1,4 @@
-"""What follows from a test's marks, in which order the tests run, and how processes share them."""
+"""Derives marks from a test's own, sorts the tests, and shares them among processes."""
 
 from collections import Counter
 from fnmatch import fnmatch
