@@ -190,7 +190,7 @@ class Bench:
         return self.line(name, in_flight or clients, run, self.verdict(run.appends + run.unknown if exact else None))
 
     def core(self, clients: int) -> Line:
-        """`pghc.core`, with ``clients`` clients per region."""
+        """`pghc.core.Writer`, with ``clients`` clients per region."""
         self.say(f"{CORE}: {clients} in flight per region")
         if clients > transactions.MOST_CLIENTS:
             return Line(CORE, f"{clients} x {len(self.views)}", "not measured", note="needs a connection per client")
@@ -198,6 +198,14 @@ class Bench:
         with transactions.database(self.backend) as db:
             run = self.run(f"{transactions.__name__}:Transactions", clients)
             return self.line(CORE, clients, run, transactions.verdict(db, run.appends))
+
+    def batches(self, clients: int) -> Line:
+        """`pghc.core.BatchWriter`, with ``clients`` clients per region."""
+        self.say(f"{BATCHES}: {clients} in flight per region")
+        self.begin_chain()
+        with transactions.database(self.backend) as db:
+            run = self.run(f"{transactions.__name__}:Batches", clients)
+            return self.line(BATCHES, clients, run, transactions.verdict(db, run.appends))
 
     def begin_chain(self) -> None:
         chains.begin_chain(list(self.views.values()))
@@ -327,8 +335,8 @@ def main() -> None:
 #: The writers whose chain is valid, and what an engineer might use instead.
 WRITERS = ("locked", "causal", "broadcast")
 ONE_PRIMARY, ETCD, ZOOKEEPER = ALTERNATIVES = ("one primary", "etcd", "ZooKeeper")
-CORE = "pghc.core"
-COMPARED = (CORE, *WRITERS, *ALTERNATIVES)
+CORE, BATCHES = "pghc.core", "BatchWriter"
+COMPARED = (CORE, BATCHES, *WRITERS, *ALTERNATIVES)
 CLIENTS = (1, 16, 256)
 
 
@@ -348,7 +356,7 @@ def measure(bench: Bench, *, quick: bool = False) -> dict[str, Any]:
         }
     lines = [bench.one_at_a_time(name, rounds=3 if quick else None) for name in WRITERS]
     for clients in CLIENTS[1:2] if quick else CLIENTS:
-        lines.append(bench.core(clients))
+        lines += [bench.core(clients), bench.batches(clients)]
         lines += [bench.loaded(name, clients) for name in WRITERS]
         lines += [bench.alternative(name, clients) for name in ALTERNATIVES]
     lines.append(bench.loaded("broadcast", 1, in_flight=10_000))
@@ -382,7 +390,7 @@ def show(report: dict[str, Any]) -> None:
     """Print the comparison, then the details."""
     limits, out = report["limits"], terminal.out
     terminal.put_table(comparison(report["lines"]))
-    out.print("Clients are per region. All but locked and pghc.core batch a region's waiting appends.")
+    out.print("Clients are per region. pghc.core stands for its Writer. All but it and locked use batches.")
     out.print()
     terminal.put_table(medians(report["lines"], limits))
     out.print()

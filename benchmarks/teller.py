@@ -32,10 +32,11 @@ from pghc.topology import View
 from pghc.workload.client_faults import stop_all_threads
 
 CLIENTS = 2
+CLIENTS_OF_BATCHES = 6
 
 
 class Teller:
-    def __init__(self, view: View, database: str) -> None:
+    def __init__(self, view: View, database: str, *, batches: bool) -> None:
         def dial(region: str) -> psycopg.Connection:
             return psycopg.connect(**libpq_options(view.conninfo(view.primary(region)) | {"dbname": database}))
 
@@ -49,7 +50,8 @@ class Teller:
         )
         self.zookeeper.start(60)
         sequencer = core.Sequencer(self.zookeeper, order_path(database), timeout=60)
-        self.writer = core.Writer(sequencer, view.region, dial, timeout=6, idle_timeout=2, local=[])
+        writer_class = core.BatchWriter if batches else core.Writer
+        self.writer = writer_class(sequencer, view.region, dial, timeout=6, idle_timeout=2, local=[])
         self.orders: dict[str, tuple[str, float]] = {}  # by the step at which they happen
 
     def work(self, ended: threading.Event) -> None:
@@ -106,12 +108,13 @@ def main() -> None:
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection
     job = json.loads(sys.stdin.readline())
     try:
-        teller = Teller(View.from_dict(job["view"]), job["database"])
+        teller = Teller(View.from_dict(job["view"]), job["database"], batches=job["batches"])
     except (KazooTimeoutError, TimeoutError):  # no quorum: the next process tries again
         return
     ended = threading.Event()
-    with ThreadPoolExecutor(CLIENTS) as pool:
-        clients = [pool.submit(teller.work, ended) for _ in range(CLIENTS)]
+    count = CLIENTS_OF_BATCHES if job["batches"] else CLIENTS
+    with ThreadPoolExecutor(count) as pool:
+        clients = [pool.submit(teller.work, ended) for _ in range(count)]
         for line in sys.stdin:
             what, when, seconds = line.split()
             if what == "end":

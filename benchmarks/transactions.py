@@ -1,10 +1,12 @@
-"""The latency of long transactions in `pghc.core`, and on one primary in the central region.
+"""`pghc.core` beside one primary in the central region: the rate under load, and the latency of long transactions.
 
-One client at a time runs 1, 5 and 20 statements, each of which needs the result of the one before it. The one primary
-has no synchronous replica, and its client keeps a connection open. That client sends BEGIN, each statement and COMMIT
-one by one, or calls a stored procedure once. The time of `pghc.core` includes its new connection.
+The one primary has no synchronous replica, as the primaries of `pghc.core` have none. Each of its clients keeps a
+connection open, and sends BEGIN, each statement and COMMIT one by one, or calls a stored procedure once.
 
-`pghc bench` uses `Transactions` from here, for which each append is an empty transaction.
+Under load, each client reads a row and writes it back: all the same row, or each its own. For the latency, one client
+at a time runs 1, 5 and 20 statements, each of which needs the result of the one before it.
+
+`pghc bench` uses `Transactions` and `Batches` from here, for which each append is an empty transaction.
 """
 
 from __future__ import annotations
@@ -32,23 +34,28 @@ from pghc.errors import Indefinite, Unavailable
 from pghc.lab.database import Database, _stock_client
 from pghc.plumbing.connections import libpq_options
 from pghc.plumbing.sequencer import Sequencer
-from pghc.topology import View
+from pghc.topology import Topology, View
 from pghc.writers import Base, Step, no_step
 
-__all__ = ["MOST_CLIENTS", "Transactions", "database", "verdict"]
+from . import counting
+from .counting import BATCH_WRITER, ONE_PRIMARY, PROCEDURE, WAYS, WRITER
+
+__all__ = ["MOST_CLIENTS", "Batches", "Transactions", "database", "verdict"]
 
 #: Per region. Each client needs a connection, and the lab's servers accept 60.
 MOST_CLIENTS = 16
+MOST_CONNECTIONS = 48  # of all regions to one server
 #: The node in ZooKeeper that tells the clients' processes the database's name.
 NAME = "/pghc/bench-database"
 
 LENGTHS = (1, 5, 20)
-CORE, ONE_PRIMARY, PROCEDURE = WAYS = "pghc.core", "one primary", "stored procedure"
+#: The clients per region, and whether they contest one row.
+LOADS = ((1, True), (16, True), (16, False), (256, True))
 
 #: Each way has its own counter, and each statement adds one to it.
 SCHEMA = f"""
 create table counter (way text primary key, value int not null);
-insert into counter values ('{CORE}', 0), ('{ONE_PRIMARY}', 0), ('{PROCEDURE}', 0);
+insert into counter values ('{WRITER}', 0), ('{BATCH_WRITER}', 0), ('{ONE_PRIMARY}', 0), ('{PROCEDURE}', 0);
 create procedure count_up(statements int) language plpgsql as $$
 declare
     seen int;
@@ -93,7 +100,10 @@ class Transactions(Base):
         self._resources.callback(zookeeper.stop)
         zookeeper.sync_async(NAME).get(timeout=20)
         self._name = zookeeper.get_async(NAME).get(timeout=20)[0].decode()
-        self._writer = core.Writer(core.Sequencer(zookeeper, order_path(self._name)), view.region, self._connect)
+        self._writer = self._open_writer(core.Sequencer(zookeeper, order_path(self._name)))
+
+    def _open_writer(self, sequencer: core.Sequencer) -> core.Writer:
+        return core.Writer(sequencer, self.view.region, self._connect)
 
     def _connect(self, region: str) -> psycopg.Connection:
         address = self.view.conninfo(self.view.primary(region))
@@ -109,15 +119,22 @@ class Transactions(Base):
             raise Indefinite(str(error)) from error
 
 
+class Batches(Transactions):
+    """The same with `pghc.core.BatchWriter`."""
+
+    def _open_writer(self, sequencer: core.Sequencer) -> core.Writer:
+        return self._resources.enter_context(core.BatchWriter(sequencer, self.view.region, self._connect))
+
+
 def _count_up(connection: Connection, way: str, statements: int) -> None:
     seen = None
     for _ in range(statements):
         [(seen,)] = connection.execute(STEP, [seen, way], prepare=False)  # preparing would add a round trip
 
 
-def _in_order(writer: core.Writer, statements: int) -> None:
+def _in_order(writer: core.Writer, way: str, statements: int) -> None:
     with writer.transaction() as connection:
-        _count_up(connection, CORE, statements)
+        _count_up(connection, way, statements)
 
 
 def _one_by_one(home: Connection, statements: int) -> None:
@@ -137,7 +154,8 @@ def _measure(backend: Backend, rounds: int) -> dict[tuple[str, int, str], float]
         for region in db.regions:
             home = stack.enter_context(db.connect(backend.topology.central, client_in=region))
             ways[region] = {
-                CORE: partial(_in_order, db.writer(region)),
+                WRITER: partial(_in_order, db.writer(region), WRITER),
+                BATCH_WRITER: partial(_in_order, db.batch_writer(region), BATCH_WRITER),
                 ONE_PRIMARY: partial(_one_by_one, home),
                 PROCEDURE: partial(_by_procedure, home),
             }
@@ -159,36 +177,66 @@ def _measure(backend: Backend, rounds: int) -> dict[tuple[str, int, str], float]
     return {key: median(each) for key, each in times.items()}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=5, help="Transactions per figure. A round takes about 10 s.")
-    parser.add_argument("--topology", help="Regions and delays, such as benchmarks/five-regions.toml.")
-    arguments = parser.parse_args()
-    if not 1 <= arguments.rounds <= 100:
-        parser.error(f"--rounds {arguments.rounds}: use 1 to 100")
-    interrupts.install()
-    interrupts.leaves("the cluster of the benchmark is deleted")
-    topology = load(arguments.topology)
-    with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(directory, topology, owner=True)
-        try:
-            backend.up()
-            medians = _measure(backend, arguments.rounds)
-        finally:
-            with interrupts.held():
-                backend.down(purge=True)
-    terminal.say(
-        f"Milliseconds per transaction, median of {arguments.rounds}. The one primary is in {topology.central}."
-    )
-    table = terminal.table("client in", "statements", *WAYS, f"{ONE_PRIMARY} / {CORE}")
+def _measure_rates(backend: Backend, seconds: float) -> dict[counting.Load, counting.Rate]:
+    rates = {}
+    with Database(backend, counting.SCHEMA) as db, counting.processes(len(db.regions)) as pool:
+        for clients, contested in LOADS:
+            for way in WAYS:
+                on_one_server = clients * len(db.regions) if way in (ONE_PRIMARY, PROCEDURE) else clients
+                if way == BATCH_WRITER or on_one_server <= MOST_CONNECTIONS:
+                    work = counting.Load(way, clients, contested, seconds)
+                    rates[work] = counting.measure(db, pool, work, backend.topology.central)
+    return rates
+
+
+def _show_rates(rates: dict[counting.Load, counting.Rate]) -> None:
+    terminal.say("Transactions per second. A way is left out where it needs more connections than a server accepts.")
+    table = terminal.table("way", "rows", "clients per region", "all regions", "slowest region", "median ms", "refused")
+    for column in table.columns[2:]:
+        column.justify = "right"
+    for work, rate in rates.items():
+        figures = [f"{each:,.1f}" for each in (rate.per_second, rate.slowest_region, rate.median_ms)]
+        table.add_row(work.way, "one" if work.contested else "separate", str(work.clients), *figures, str(rate.refused))
+    terminal.put_table(table)
+
+
+def _show_latencies(medians: dict[tuple[str, int, str], float], topology: Topology, rounds: int) -> None:
+    terminal.say(f"Milliseconds per transaction, median of {rounds}. The one primary is in {topology.central}.")
+    table = terminal.table("client in", "statements", *WAYS, f"{ONE_PRIMARY} / {WRITER}")
     for column in table.columns[1:]:
         column.justify = "right"
     for region in topology.names:
         for statements in LENGTHS:
             row = {way: medians[region, statements, way] for way in WAYS}
             cells = [f"{each:,.{0 if each >= 10 else 1}f}" for each in row.values()]
-            table.add_row(region, str(statements), *cells, f"{row[ONE_PRIMARY] / row[CORE]:.2f}")
+            table.add_row(region, str(statements), *cells, f"{row[ONE_PRIMARY] / row[WRITER]:.2f}")
     terminal.put_table(table)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=5, help="Transactions per latency. A round takes about 12 s.")
+    parser.add_argument("--seconds", type=float, default=10, help="Length of each measurement of a rate.")
+    parser.add_argument("--durable", action="store_true", help="Run Postgres and ZooKeeper with fsync.")
+    parser.add_argument("--topology", help="Regions and delays, such as benchmarks/five-regions.toml.")
+    arguments = parser.parse_args()
+    if not 1 <= arguments.rounds <= 100:
+        parser.error(f"--rounds {arguments.rounds}: use 1 to 100")
+    if not 1 <= arguments.seconds <= 600:
+        parser.error(f"--seconds {arguments.seconds:g}: use 1 to 600")
+    interrupts.install()
+    interrupts.leaves("the cluster of the benchmark is deleted")
+    topology = load(arguments.topology)
+    with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
+        backend = Embedded(directory, topology, owner=True)
+        backend.durable = arguments.durable
+        try:
+            backend.up()
+            _show_latencies(_measure(backend, arguments.rounds), topology, arguments.rounds)
+            _show_rates(_measure_rates(backend, arguments.seconds))
+        finally:
+            with interrupts.held():
+                backend.down(purge=True)
 
 
 if __name__ == "__main__":

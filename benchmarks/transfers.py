@@ -63,11 +63,18 @@ class Trial:
 class Tellers(Stopwatch):
     """One process of `benchmarks.teller` per region, as `pghc.faults.nemesis.Clients`. A killed one is replaced."""
 
-    def __init__(self, backend: Backend, db: Database) -> None:
+    def __init__(self, backend: Backend, db: Database, *, batches: bool = False, released: Path | None = None) -> None:
         super().__init__()
         self.outcomes: dict[str, str] = {}
         self._orders: dict[str, IO[str]] = {}
-        self._jobs = {name: {"view": backend.view(name).to_dict(), "database": db.name} for name in db.regions}
+        self._jobs = {}
+        self._environments = {}
+        for name in db.regions:
+            self._jobs[name] = {"view": backend.view(name).to_dict(), "database": db.name, "batches": batches}
+            self._environments[name] = python_environment()
+        if released:
+            self._jobs[db.regions[0]]["batches"] = False
+            self._environments[db.regions[0]]["PYTHONPATH"] = str(released.absolute())
 
     def work(self, region: str) -> None:
         """Run the region's process until the end, and note the outcome of each transfer."""
@@ -76,7 +83,7 @@ class Tellers(Stopwatch):
         while not self.ended.is_set():
             with (
                 suppress(BrokenPipeError),
-                subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, env=python_environment()) as teller,
+                subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, env=self._environments[region]) as teller,
             ):
                 assert teller.stdin
                 assert teller.stdout
@@ -109,12 +116,15 @@ class Tellers(Stopwatch):
             print(order, file=self._orders[region], flush=True)
 
 
-def trial(backend: Backend, seed: int, seconds: float = 25.0) -> Trial:
+def trial(
+    backend: Backend, seed: int, seconds: float = 25.0, *, batches: bool = False, released: Path | None = None
+) -> Trial:
+    """One series of faults. With ``released``, the first region uses the `Writer` of the checkout in that folder."""
     events = schedule(seed, backend.topology, seconds, ("now", "inside"), leave_out=(LOSE, PROMOTE))
     nemesis = Nemesis(Faults(backend), events)
     servers = [name for region in backend.topology.regions for name in region.databases]
     with Database(backend, SCHEMA) as db:
-        tellers = Tellers(backend, db)
+        tellers = Tellers(backend, db, batches=batches, released=released)
         with ThreadPoolExecutor(len(db.regions) + len(servers)) as pool, ExitStack() as stack:
             stack.callback(tellers.end)
             working = [pool.submit(tellers.work, region) for region in db.regions]
@@ -167,11 +177,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=int, default=20)
     parser.add_argument("--first", type=int, default=1, help="the first seed")
+    parser.add_argument("--batches", action="store_true", help="use BatchWriter in place of Writer")
+    parser.add_argument("--released", type=Path, help="a checkout of c38fe18, whose Writer the first region uses")
     arguments = parser.parse_args()
+    if arguments.released and not (arguments.released / "pghc/core/writer.py").is_file():
+        parser.error(f"--released {arguments.released}: that folder has no pghc/core/writer.py")
     failed = False
     with own_cluster(load()) as backend:
         for seed in range(arguments.first, arguments.first + arguments.seeds):
-            done = trial(backend, seed)
+            done = trial(backend, seed, batches=arguments.batches, released=arguments.released)
             print(done, flush=True)
             failed = failed or bool(done.complaints)
     return int(failed)

@@ -35,12 +35,16 @@ the three errors, and ``connections.py`` the two queries ``last_entry`` and ``in
 file, ``checks.py``, ``_origins.py`` and the two folders: ``_guards/`` defends the writer against mistakes, and
 ``_setup/`` has the operator's tools.
 
+Then read ``batch_writer.py``. Its `BatchWriter` keeps the same rules, and commits many more transactions per second if
+many threads share it.
+
 This folder needs only kazoo and psycopg (3.2.4 or later). Copy it into your project under any name.
 """
 
 from ._setup.change import change_schema
 from ._setup.check import check_setup
 from ._setup.report import Problem, Report
+from .batch_writer import BatchWriter
 from .chain import Row, link
 from .connections import install
 from .errors import MaybeCommitted, NotCommitted, OrderError, SetupError
@@ -49,6 +53,7 @@ from .verifier import Verdict, verify
 from .writer import Writer
 
 __all__ = [
+    "BatchWriter",
     "MaybeCommitted",
     "NotCommitted",
     "OrderError",

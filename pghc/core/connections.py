@@ -48,24 +48,9 @@ def connected(
 
     Either end may freeze, so both enforce the deadline. Here a timer shuts the socket. The server has its timeouts.
     """
-    db = connect(node_id) if given is None else given
-    pool = _pool_to_return_to(db, was_given=given is not None)
-    try:
-        check_connection(db, node_id)
-    except SetupError:
-        if pool and given is None:
-            pool.putconn(db)
-        raise
-    try:
-        with _cut_off(db, deadline - time.monotonic()):
-            _set_up(db, node_id, deadline)
-            yield db
-    finally:
-        if pool:
-            db.pgconn.finish()  # close() could hand the writer's settings and locks to the pool's next user
-            pool.putconn(db)  # the pool opens another
-        else:
-            db.close()
+    with _opened(connect, node_id, given) as db, _cut_off(db, deadline - time.monotonic()):
+        _set_up(db, node_id, deadline)
+        yield db
 
 
 def last_entry(db: Connection) -> Row:
@@ -87,6 +72,27 @@ def query(db: Connection, statement: str, *parameters: object, prepare: bool | N
 
 def name_of(db: Connection) -> str:
     return f"{db.info.host}:{db.info.port}/{db.info.dbname}"
+
+
+@contextmanager
+def _opened(connect: Connect, node_id: str, given: Connection | None) -> Iterator[Connection]:
+    """A new connection, or the ``given`` one. It is closed at the end, also if it belongs to a pool."""
+    db = connect(node_id) if given is None else given
+    pool = _pool_to_return_to(db, was_given=given is not None)
+    try:
+        check_connection(db, node_id)
+    except SetupError:
+        if pool and given is None:
+            pool.putconn(db)
+        raise
+    try:
+        yield db
+    finally:
+        if pool:
+            db.pgconn.finish()  # close() could hand the writer's settings and locks to the pool's next user
+            pool.putconn(db)  # the pool opens another
+        else:
+            db.close()
 
 
 def _set_up(db: Connection, node_id: str, deadline: float) -> None:

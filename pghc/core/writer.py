@@ -49,7 +49,7 @@ class Writer:
         An exception of the block rolls it back and is raised as it is. `NotCommitted` and `MaybeCommitted` report
         faults, and `SetupError` reports a wrong set-up. An ORM passes its ``connection``, which the writer closes.
         """
-        limits = Limits(self.timeout, self.patience, self.idle_timeout, MARGIN_SECONDS)
+        limits = self._limits()
         with guarded(self.sequencer, self.node_id, self.connect, limits, local=self.local, given=connection) as guard:
             number = self._take(guard)
             previous = self._wait(guard, number)
@@ -100,3 +100,6 @@ class Writer:
         entry = following(last, owner.node_id)
         with guard.owner_may_be_down(entry), guard.connect_to_owner(entry) as owners_primary:
             insert(owners_primary, entry, *guard.dead_after(entry))  # with those of other dead writers, for speed
+
+    def _limits(self) -> Limits:
+        return Limits(self.timeout, self.patience, self.idle_timeout, MARGIN_SECONDS)

@@ -35,7 +35,7 @@ from pghc.cluster import Backend, _server_logs
 from pghc.cluster._own_database import arrival, lifecycle, table_contents
 from pghc.cluster._own_database.arrival import Arrival
 from pghc.cluster.connections import Connection
-from pghc.core import Sequencer, Writer
+from pghc.core import BatchWriter, Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError, Unavailable
 from pghc.lab import _first_arrival, tracing
 from pghc.lab._notebook import pod_notes
@@ -81,6 +81,7 @@ class Database:
         self._sequencers: dict[str, Sequencer] = {}
         self._zookeepers: dict[str, KazooClient] = {}
         self._clients: list[KazooClient] = []
+        self._batch_writers: list[BatchWriter] = []
         self._has_nodes = False  # whether ZooKeeper may have nodes of this database
         self._holds: Counter[Pair] = Counter()  # how many blocks hold each link
         self._is_traced = False
@@ -154,6 +155,12 @@ class Database:
             self._sequencers[region] = Sequencer(client, lifecycle.order_path(self.name))
         addresses = {name: self.conninfo(name, client_in=region) for name in self.regions}
         return Writer(self._sequencers[region], region, lambda name: _connect(**addresses[name]), **limits)
+
+    def batch_writer(self, region: str, **limits: Any) -> BatchWriter:
+        """Like `writer`, but a `pghc.core.BatchWriter`, which many threads should share. `close` closes it, too."""
+        writer = self.writer(region)
+        self._batch_writers.append(batch_writer := BatchWriter(writer.sequencer, region, writer.connect, **limits))
+        return batch_writer
 
     def alter(self, statements: scripts.Source) -> None:
         """Run a migration on every primary or on none, because Postgres does not replicate DDL.
@@ -257,6 +264,8 @@ class Database:
             return
         for connection in self._connections.values():
             close_between_statements(connection)
+        while self._batch_writers:
+            self._batch_writers.pop().close()
         self._zookeepers.clear()
         self._sequencers.clear()
         with ThreadPoolExecutor(len(self._clients) or 1) as pool:  # the end of each session waits for a quorum

@@ -10,4 +10,15 @@
 ``paths``         what the sequencer keeps at its path in ZooKeeper
 ``requests``      requests to ZooKeeper that keep their timeout
 ================  ======================================================================================
+
+Only ``batch_writer.py`` needs these:
+
+================  ======================================================================================
+``turns``         passes the connection and the numbers from caller to caller
+``batch``         which numbers are used, and the guard of one turn
+``line``          who is next, also under overload
+``session``       keeps the blocks apart that share one connection
+``settings``      which settings ``connect`` has made
+``timers``        ends the turn of a stuck caller, and shows the server that the process runs
+================  ======================================================================================
 """

@@ -12,6 +12,12 @@ DEAD_SHARE_OF_PATIENCE = 1 / 20
 OLD_SHARE_OF_TIMEOUT = 1 / 2
 #: An old number gets at most this share of the timeout, so even a writer with less time than patience fills it.
 OLD_WAIT_SHARE_OF_TIMEOUT = 1 / 8
+#: A batch runs for at most this share of the timeout, so that a caller can wait for the batches of several regions.
+BATCH_SHARE_OF_TIMEOUT = 1 / 4
+#: Enough for ZooKeeper to reach a quorum across an ocean.
+TAKE_SECONDS = 1.0
+#: A shorter silence may only mean a busy machine.
+LEAST_SILENCE_SECONDS = 2.0
 
 
 class Limits(NamedTuple):
@@ -29,6 +35,23 @@ class Limits(NamedTuple):
     @property
     def patience_when_old(self) -> float:
         return min(self.patience, self.timeout * OLD_WAIT_SHARE_OF_TIMEOUT)
+
+    @property
+    def time_in_line(self) -> float:
+        return max(self.timeout - self.margin, self.timeout / 2)
+
+    @property
+    def time_to_take_a_batch(self) -> float:
+        return min(TAKE_SECONDS, self.timeout / 3)
+
+    @property
+    def batch_time(self) -> float:
+        return min(self.patience, self.timeout * BATCH_SHARE_OF_TIMEOUT)
+
+    @property
+    def silence(self) -> float:
+        """How long a writer that holds a batch may send nothing. It sleeps for ``patience`` while it waits."""
+        return self.patience + max(self.idle_timeout, LEAST_SILENCE_SECONDS)
 
 
 def check_arguments(node_id: str, limits: Iterable[float], local: object) -> None:

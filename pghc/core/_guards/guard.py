@@ -37,6 +37,7 @@ def guarded(
         outcome.watching(db),
         closing(Guard(Primaries(db, node_id, connect, sequencer, deadline), limits, local, outcome)) as guard,
     ):
+        guard.check()
         yield guard
 
 
@@ -44,8 +45,8 @@ class Guard:
     """All that a transaction needs besides the four rules. ``db`` is its connection."""
 
     def __init__(self, primaries: Primaries, limits: Limits, local: Collection[str] | None, outcome: Outcome) -> None:
-        """Do all that can fail before a number is taken, because every later transaction will wait for that number."""
         self.db = primaries.db
+        self._primaries = primaries
         self._node_id = primaries.node_id
         self._sequencer = primaries.sequencer
         self._deadline = primaries.deadline
@@ -55,11 +56,13 @@ class Guard:
         self._hints: dict[int, str] = {}  # why each entry may be missing, for the message of a timeout
         self._listening = False
         self._taken_before = 0
-
-        self._start = primaries.begin(limits.idle_timeout)
-        check_sequencer(self._sequencer, self._node_id, self._start.last.zk_id, self.seconds_left())
-        others = primaries.check_own(self._start)
         self._tables = Tables(primaries, local)
+
+    def check(self) -> None:
+        """Do all that can fail before a number is taken, because every later transaction will wait for that number."""
+        self._start = self._primaries.begin(self._limits.idle_timeout)
+        check_sequencer(self._sequencer, self._node_id, self._start.last.zk_id, self.seconds_left())
+        others = self._primaries.check_own(self._start)
         self._tables.prepare(self._start.added_tables, others)
 
     def close(self) -> None:
@@ -76,9 +79,9 @@ class Guard:
         self._catch_up(fill)
         announce(self.db, self._taken_before)
 
-    def after_taking(self, number: int) -> None:
-        """Show the other writers that the owner of ``number`` is alive."""
-        claim(self.db, self._taken_before, number)
+    def after_taking(self, *numbers: int) -> None:
+        """Show the other writers that the owner of ``numbers`` is alive."""
+        claim(self.db, self._taken_before, *numbers)
 
     def _catch_up(self, fill: Callable[["Guard", Row], None]) -> None:
         """Wait while this primary lags. So a retry during an outage does not abandon one more number, either."""

@@ -31,10 +31,19 @@ def announce(db: Connection, taken: int) -> None:
     query(db, "select pg_try_advisory_lock_shared(%s, %s)", ASKS, taken)
 
 
-def claim(db: Connection, taken: int, number: int) -> None:
-    """Show that this session owns ``number``, and no other."""
-    locks = "select pg_try_advisory_lock_shared(%s, %s), pg_advisory_unlock_shared(%s, %s)"
-    query(db, locks, OWNS, number, ASKS, taken)
+def claim(db: Connection, taken: int, *numbers: int) -> None:
+    """Show that this session owns ``numbers``, and no other after ``taken``."""
+    locks = """select count(pg_try_advisory_lock_shared(%s, number)), pg_advisory_unlock_shared(%s, %s)
+               from unnest(%s::int[]) number"""
+    query(db, locks, OWNS, ASKS, taken, list(numbers))
+
+
+def statement_to_own(numbers: range, *, release_others: bool) -> str:
+    """SQL that locks ``numbers``. While it releases the session's locks, its transaction holds those of ``numbers``."""
+    each = f"from generate_series({numbers.start}, {numbers.stop - 1}) number"
+    lock = f"select count(pg_try_advisory_lock_shared({OWNS}, number::int)) {each}"
+    release = f"select count(pg_try_advisory_xact_lock_shared({OWNS}, number::int)), pg_advisory_unlock_all() {each}"
+    return f"{release}; {lock}" if release_others else lock
 
 
 class _Survey(NamedTuple):

@@ -1,4 +1,4 @@
-"""Servers that the lab has not started."""
+"""Both writers, and servers that the lab has not started."""
 
 import re
 from contextlib import ExitStack
@@ -8,9 +8,34 @@ import psycopg
 import pytest
 from kazoo.client import KazooClient
 
-from pghc.core import Sequencer, Writer
+from pghc.core import BatchWriter, Sequencer, Writer
+from pghc.lab import database
 from tests.helpers import ROOT
 from tests.helpers.own_servers import AP, EU, US, set_up_as_the_page_says
+
+
+@pytest.fixture
+def closed_afterwards(monkeypatch):
+    """Closes each BatchWriter that the test has made, also those from `dataclasses.replace`."""
+    made = []
+    post_init = BatchWriter.__post_init__
+
+    def record(writer):
+        post_init(writer)
+        made.append(writer)
+
+    monkeypatch.setattr(BatchWriter, "__post_init__", record)
+    yield
+    for writer in made:
+        writer.close()
+
+
+@pytest.fixture(params=[Writer, BatchWriter])
+def writer_class(request, closed_afterwards):
+    """Runs the test for each writer. `Database.writer` gives that one."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(database, "Writer", request.param)
+        yield request.param
 
 
 @pytest.fixture(scope="module")

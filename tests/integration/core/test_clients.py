@@ -137,7 +137,7 @@ def test_a_path_has_all_the_numbers_that_the_manual_promises_and_then_refuses(tm
     tools = find_tools(print)
     [port] = free_ports(1)
     (tmp_path / "version-2").mkdir()
-    (tmp_path / "version-2/snapshot.1").write_bytes(snapshot({"/half": 2**30 - 1, "/end": 2**31 - 2}))
+    (tmp_path / "version-2/snapshot.1").write_bytes(snapshot({"/half": 2**30 - 1, "/end": 2**31 - 2, "/batch": 2**31 - 3}))
     (tmp_path / "zoo.cfg").write_text(
         f"dataDir={tmp_path}\nclientPortAddress=127.0.0.1\nclientPort={port}\nadmin.enableServer=false"
     )
@@ -151,14 +151,21 @@ def test_a_path_has_all_the_numbers_that_the_manual_promises_and_then_refuses(tm
     for _ in range(3):
         with pytest.raises(SetupError, match="no number left"):
             end.take(US)
+    batch, numbers = Sequencer(client, "/batch"), []
+    with pytest.raises(SetupError, match="no number left"):  # noqa: PT012
+        for _ in range(3):
+            numbers += batch._take_consecutive(US, 5, 10)
+    assert numbers == [2_147_483_646, 2_147_483_647]
 
 
 # Surroundings
 
 
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
-def test_a_client_that_was_inherited_by_a_fork_is_refused_at_once(db):
+def test_a_client_that_was_inherited_by_a_fork_is_refused_at_once(db, writer_class):
     writer = db.writer(US, timeout=600)
+    with writer.transaction():
+        pass
 
     def child():
         with pytest.raises(SetupError, match="after the fork"), writer.transaction():
@@ -173,12 +180,12 @@ def test_a_client_that_was_inherited_by_a_fork_is_refused_at_once(db):
     assert process.exitcode == 0
 
 
-def test_a_second_task_of_one_event_loop_is_refused_and_threads_work(db):
-    writer = db.writer(US)
+def test_a_second_task_of_one_event_loop_is_refused_and_threads_work(db, writer_class):
+    writer, home = db.writer(US), writer_class.__name__
 
     def sell():
         with writer.transaction() as connection:
-            connection.execute("insert into ticket (home) values ('asyncio')")
+            connection.execute("insert into ticket (home) values (%s)", [home])
 
     async def holder():
         with writer.transaction():
@@ -190,14 +197,16 @@ def test_a_second_task_of_one_event_loop_is_refused_and_threads_work(db):
         return second
 
     assert "asyncio.to_thread" in str(asyncio.run(main()))
-    assert homes(db, "asyncio") == ["asyncio"] * 2
+    assert homes(db, home) == [home] * 2
 
 
 def test_the_recipe_for_fastapi_serves_more_requests_at_once_than_it_has_threads(db):
-    app = recipe(FASTAPI, writer=db.writer(US, timeout=200, patience=30, idle_timeout=30))["app"]
+    code = FASTAPI.replace("from order import", "from pghc.core import")
+    app = recipe(code, sequencer=db.writer(US).sequencer, connect=db.connect)["app"]
 
     async def main():
-        async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop") as client:
+        client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
+        async with app.router.lifespan_context(app), client:
             return await asyncio.gather(*(client.post(f"/tickets/{-number}") for number in range(60)))
 
     assert [answer.status_code for answer in asyncio.run(main())] == [200] * 60
@@ -243,7 +252,7 @@ def test_the_recipe_for_sqlalchemy_commits_at_the_end_of_its_block_or_not_at_all
         assert connection.scalar(sqlalchemy.text("select 1")) == 1
 
 
-def test_a_connection_in_a_transaction_is_refused(db):
+def test_a_connection_in_a_transaction_is_refused(db, writer_class):
     with psycopg.connect(**db.conninfo(US)) as connection:
         connection.execute("select 1")
         with pytest.raises(SetupError, match="no open transaction"), db.writer(US).transaction(connection):

@@ -13,12 +13,13 @@ from psycopg_pool import ConnectionPool
 
 from pghc.core import NotCommitted, Sequencer, SetupError, install, verify
 from pghc.core._guards.owners import announce, claim
-from pghc.core._guards.tables import RECEIVED, WRITTEN
+from pghc.core._guards.tables import RECEIVED, WRITTEN, _warn_once
 from pghc.core.connections import insert
 from pghc.lab.database import Database
 from tests.helpers.waiting import until
 
 pytestmark = pytest.mark.make_test
+both_writers = pytest.mark.usefixtures("writer_class")
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 SCHEMA = """
@@ -68,6 +69,11 @@ def run(writer, *statements):
             connection.execute(statement)
 
 
+def on(connection, writer):
+    """That writer, with a ``connect`` that returns this connection for its own primary."""
+    return replace(writer, connect=lambda name: connection if name == writer.node_id else writer.connect(name))
+
+
 def one(connection, query):
     return connection.execute(query).fetchone()[0]
 
@@ -88,27 +94,31 @@ def refresh(connection):
         ("create table part_high partition of part for values from (10) to (20)", "part"),
     ],
 )
-def test_a_new_table_takes_rows_only_once_every_subscription_has_it(db, admin, ddl, table):
+@both_writers
+def test_a_new_table_takes_rows_only_once_every_subscription_has_it(db, admin, stack, ddl, table):
     write = f"insert into {table} values (10)"
+    run(writer := db.writer(US))
     for region in db.regions:
         db[region].execute(ddl)
+        stack.callback(db[region].execute, f"drop table {ddl.split()[2]}")
         admin(region).execute(f"alter publication everything add table {ddl.split()[2]}")
     with pytest.raises(SetupError, match=r"us-east: .* missing from a subscription, .*REFRESH PUBLICATION"):
-        run(db.writer(US), write)
+        run(writer, write)
     with pytest.raises(SetupError, match="missing from a subscription"):
-        run(db.writer(US), f"truncate {table}")
+        run(writer, f"truncate {table}")
     refresh(admin(US))
     refresh(admin(EU))
     with pytest.raises(SetupError, match="missing from a subscription of ap-south"):
-        run(db.writer(US), write)
+        run(writer, write)
     with pytest.raises(SetupError, match="missing from a subscription of ap-south"):
         run(replace(db.writer(US), connect=lambda name: db.connect(name) if name == US else 1 / 0), write)
     run(db.writer(US), "insert into note default values")
     assert one(db[US], f"select count(*) from {table} where id = 10") == 0
     refresh(admin(AP))
-    run(db.writer(US), write)
+    run(writer, write)
     with db.writer(AP).transaction() as connection:
         assert one(connection, f"select count(*) from {table} where id = 10") == 1
+    assert db.settle(120)
 
 
 @pytest.mark.parametrize(
@@ -120,8 +130,10 @@ def test_a_new_table_takes_rows_only_once_every_subscription_has_it(db, admin, d
         ("select lo_from_bytea(0, 'x')", "pg_largeobject"),
     ],
 )
+@both_writers
 def test_what_never_replicates_is_logged_once_and_with_a_list_of_local_tables_refused(db, caplog, write, name):
     writer = db.writer(US)
+    _warn_once.cache_clear()
     with caplog.at_level(logging.WARNING, "pghc.core"):
         run(replace(writer, local=[name]), write)
         assert name not in caplog.text
@@ -133,16 +145,18 @@ def test_what_never_replicates_is_logged_once_and_with_a_list_of_local_tables_re
 
 
 @pytest.mark.parametrize("write", ["update cart set id = 2", "delete from cart"])
+@both_writers
 def test_an_update_or_a_delete_that_would_not_replicate_is_refused(db, write):
     db[US].execute("insert into cart values (1)")
     with pytest.raises(SetupError, match="cart, which is unlogged"):
         run(db.writer(US, local=[]), write)
 
 
+@both_writers
 def test_writes_that_replicate_or_leave_no_row_are_not_refused(db):
     run(
         replace(db.writer(US), local=[]),
-        "insert into part values (1)",
+        "delete from part; insert into part values (1)",
         "truncate note",
         "insert into note default values",
         "create temporary table scratch as select 1",
@@ -155,6 +169,7 @@ def test_writes_that_replicate_or_leave_no_row_are_not_refused(db):
     assert one(db[AP], "select count(*) from note") == 1
 
 
+@both_writers
 def test_a_published_table_can_be_declared_local(db, admin, stack):
     for region in db.regions:
         db[region].execute("create table visit (id int primary key)")
@@ -181,7 +196,8 @@ def test_a_table_whose_first_copy_is_stuck_does_not_count_as_replicating(db, adm
             assert ("public.wallet",) not in superuser.execute(RECEIVED).fetchall()
 
 
-def test_after_a_migration_a_primary_that_does_not_answer_does_not_stop_the_others(db):
+def test_after_a_migration_a_primary_that_does_not_answer_does_not_stop_the_others(db, writer_class):
+    table = f"later_{writer_class.__name__}"
     thawed = threading.Event()
 
     def connect(name):
@@ -189,14 +205,15 @@ def test_after_a_migration_a_primary_that_does_not_answer_does_not_stop_the_othe
             thawed.wait(120)
         return db.connect(name)
 
-    db.alter("create table later (id int primary key)")
+    db.alter(f"create table {table} (id int primary key)")
     try:
-        run(replace(db.writer(US), connect=connect), "insert into later values (1)")
+        run(replace(db.writer(US), connect=connect), f"insert into {table} values (1)")
     finally:
         thawed.set()
 
 
 @pytest.mark.parametrize("change", ["add says text", "drop spare"])
+@both_writers
 def test_a_block_that_changes_columns_and_writes_is_refused_so_no_link_stops(db, change):
     with pytest.raises(SetupError, match="changed its columns"):
         run(db.writer(US), f"alter table note {change}", "insert into note default values")
@@ -204,6 +221,7 @@ def test_a_block_that_changes_columns_and_writes_is_refused_so_no_link_stops(db,
     assert db.settle()
 
 
+@both_writers
 def test_a_block_that_only_changes_columns_commits_with_a_warning(db, caplog):
     for region in db.regions:
         run(db.writer(region), "alter table note add by_hand int")
@@ -212,12 +230,12 @@ def test_a_block_that_only_changes_columns_commits_with_a_warning(db, caplog):
         db[region].execute("alter table note drop by_hand")
 
 
+@both_writers
 def test_a_block_is_not_blamed_for_what_its_connection_has_written_before(db):
     connection = db.connect(US)
     connection.execute("select pg_stat_force_next_flush()")  # the next regular flush is then a second away
     connection.execute("insert into cart values (1)")
-    with db.writer(US, local=[]).transaction(connection):
-        connection.execute("delete from cart where false")
+    run(on(connection, db.writer(US, local=[])), "delete from cart where false")
 
 
 # Durability, pools and cost
@@ -232,13 +250,12 @@ def test_a_block_is_not_blamed_for_what_its_connection_has_written_before(db):
         ("remote_write", "select", "remote_write"),
     ],
 )
+@both_writers
 def test_a_commit_is_on_disk_before_it_is_acknowledged(db, option, in_the_block, at_the_commit):
     connection = psycopg.connect(**db.conninfo(US) | {"options": f"-c synchronous_commit={option}"})
     notices = []
     connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
-    with db.writer(US).transaction(connection):
-        connection.execute("insert into witness default values")
-        connection.execute(in_the_block)
+    run(on(connection, db.writer(US)), "insert into witness default values", in_the_block)
     assert notices == [at_the_commit]
 
 
@@ -302,6 +319,7 @@ def test_a_transaction_of_one_insert_that_need_not_wait_takes_fourteen_statement
 # The wrong primary, and the wrong path
 
 
+@both_writers
 def test_a_connect_that_leads_to_another_primary_is_refused_before_it_takes_a_number(db):
     writer = db.writer(US)
     taken = writer.sequencer.last(sync=True)
@@ -310,6 +328,7 @@ def test_a_connect_that_leads_to_another_primary_is_refused_before_it_takes_a_nu
     assert writer.sequencer.last(sync=True) == taken
 
 
+@both_writers
 def test_a_number_is_not_filled_at_the_wrong_primary(db):
     writer = db.writer(US, patience=0.1)
     assert db.settle()
@@ -320,6 +339,7 @@ def test_a_number_is_not_filled_at_the_wrong_primary(db):
     run(writer)
 
 
+@both_writers
 def test_a_primary_may_have_a_second_node_id(db):
     writer = db.writer(US)
     run(replace(writer, node_id="renamed", connect=lambda name: db.connect(US if name == "renamed" else name)))
@@ -357,6 +377,7 @@ def test_data_that_the_user_keeps_at_the_path_stays(db):
     zookeeper.set(path, recorded)
 
 
+@both_writers
 def test_subscriptions_above_read_committed_are_refused_with_a_repair_that_works(db, admin, stack):
     superuser = admin(US)
     stack.callback(superuser.execute, "alter role pghc_admin reset default_transaction_isolation")
@@ -371,6 +392,7 @@ def test_subscriptions_above_read_committed_are_refused_with_a_repair_that_works
 # One failure, and the others
 
 
+@both_writers
 def test_the_numbers_of_many_dead_writers_cost_the_patience_once_per_primary(db):
     writer = db.writer(US, timeout=120, patience=2)
     run(writer)
@@ -384,6 +406,7 @@ def test_the_numbers_of_many_dead_writers_cost_the_patience_once_per_primary(db)
     assert [each for (each,) in filled] == owners[::-1]
 
 
+@both_writers
 def test_consecutive_numbers_of_dead_writers_of_one_primary_are_filled_in_one_transaction(db):
     writer = db.writer(US, timeout=120, patience=0.1)
     numbers = [writer.sequencer.take(AP) for _ in range(3)]
@@ -391,6 +414,7 @@ def test_consecutive_numbers_of_dead_writers_of_one_primary_are_filled_in_one_tr
     assert one(db[AP], f"select count(distinct xmin::text) from chain where zk_id = any (array{numbers})") == 1
 
 
+@both_writers
 def test_a_writer_commits_if_the_primary_of_a_dead_writer_returns_in_time(db):
     failures = [psycopg.OperationalError("the database system is starting up")]
 
@@ -407,6 +431,7 @@ def test_a_writer_commits_if_the_primary_of_a_dead_writer_returns_in_time(db):
     assert not failures
 
 
+@both_writers
 def test_a_writer_that_fails_after_a_fill_closes_its_connection_to_the_other_primary(db, monkeypatch):
     connections = []
 
@@ -424,6 +449,7 @@ def test_a_writer_that_fails_after_a_fill_closes_its_connection_to_the_other_pri
 
 
 @pytest.mark.parametrize("has_its_answer", [True, False])
+@both_writers
 def test_a_living_writer_among_dead_ones_keeps_its_number(db, has_its_answer):
     """The number after a dead one is not filled in the same statement, so its writer gets the whole patience."""
     writer = db.writer(US, timeout=120, patience=0.5)
@@ -438,6 +464,7 @@ def test_a_living_writer_among_dead_ones_keeps_its_number(db, has_its_answer):
     assert one(db[AP], f"select count(distinct xmin::text) from chain where zk_id in ({dead}, {number})") == 2
 
 
+@both_writers
 def test_a_writer_that_dies_in_a_long_statement_frees_its_number_at_once(db):
     def die(connection):
         connection.pgconn.send_query(b"select pg_sleep(1000)")
@@ -448,12 +475,14 @@ def test_a_writer_that_dies_in_a_long_statement_frees_its_number_at_once(db):
     run(db.writer(EU, timeout=60))
 
 
+@both_writers
 def test_a_writer_holds_a_lock_on_its_number_and_no_other(db):
     locks = "select array_agg(objid::bigint) from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()"
     with db.writer(US).transaction() as connection:
         assert one(connection, locks) == [one(connection, "select max(zk_id) from chain")]
 
 
+@both_writers
 def test_a_dead_writer_of_the_own_region_is_replaced_without_another_connection(db):
     writer = db.writer(US, patience=0.1)
     run(writer)
@@ -469,6 +498,7 @@ def test_a_dead_writer_of_the_own_region_is_replaced_without_another_connection(
     assert one(db[US], "select max(zk_id) from chain") == number + 1
 
 
+@both_writers
 def test_a_region_whose_link_has_stopped_takes_no_number_so_the_others_continue(db):
     assert db.settle()
     with db.hold(US, AP):
@@ -481,6 +511,7 @@ def test_a_region_whose_link_has_stopped_takes_no_number_so_the_others_continue(
     assert db.settle(120)
 
 
+@both_writers
 def test_a_region_that_lags_with_working_links_takes_no_number(db, admin):
     assert db.settle()
     sequencer = db.writer(AP).sequencer

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from pghc.core import Sequencer, SetupError, Writer, change_schema, check_setup
+from pghc.core import BatchWriter, Sequencer, SetupError, Writer, change_schema, check_setup
 from pghc.core._setup import change
 from pghc.core.connections import connected
 from tests.helpers import ROOT
@@ -89,6 +89,18 @@ def test_a_writer_resets_the_origin(pooled, operator, kill, role, caplog):
     pooled.execute(f"set role {role}")
     write(operator, pooled)
     assert "has left a replication origin" in caplog.text
+
+
+def test_a_batch_writer_resets_the_origin(pooled, operator):
+    kill_change_schema(pooled, operator)
+    pooled.execute("set role clerk")
+    sequencer = Sequencer(operator.zookeeper, "/shop/order")
+    with (
+        BatchWriter(sequencer, US, lambda name: pooled if name == US else operator.connect(name)) as writer,
+        writer.transaction() as db,
+    ):
+        db.execute("insert into account values (-1, 7)")
+    assert operator.run(EU, "select balance from account where id = -1", timeout=30) == [(7,)]
 
 
 def test_a_writer_keeps_its_role_after_the_reset(pooled, operator):

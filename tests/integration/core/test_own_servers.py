@@ -48,12 +48,14 @@ def test_the_lines_that_the_core_quotes_for_its_rules_stand_where_it_says():
         assert line.partition("...")[0] in body
 
 
-def test_a_copy_of_the_core_runs_the_example_on_servers_that_the_lab_has_not_started(servers):
+def test_a_copy_of_the_core_runs_the_example_on_servers_that_the_lab_has_not_started(servers, operator):
     without_the_lab = "import sys; sys.modules['pghc'] = None\n"
-    example = [sys.executable, "-c", without_the_lab + servers.blocks["python"]]
+    with_batches = servers.blocks["python"].replace("zookeeper.stop()", servers.blocks["py"])
+    example = [sys.executable, "-c", without_the_lab + with_batches]
     options = {"cwd": servers.project, "env": servers.login, "capture_output": True, "text": True}
     done = subprocess.run(example, **options, timeout=200, check=False)
     assert done.stdout == servers.blocks["text"], done.stderr
+    assert operator.run(EU, "select balance from account") == [(20 + 80,)], done.stderr
 
 
 WITHOUT_PACKAGE_DATA = """

@@ -5,7 +5,7 @@ import socket
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from uuid import uuid4
 
@@ -16,13 +16,15 @@ from kazoo.exceptions import ConnectionLoss
 from kazoo.security import make_acl
 from psycopg.rows import dict_row
 
-from pghc.core import MaybeCommitted, NotCommitted, Row, Sequencer, SetupError, Writer, install, link, verify
+from pghc.core import MaybeCommitted, NotCommitted, Row, Sequencer, SetupError, install, link, verify
 from pghc.core.connections import insert
 from pghc.faults.injection import Faults
 from pghc.lab.database import Database
+from tests.helpers.ordered import catch_up, end, everywhere
 from tests.helpers.waiting import until
 
 pytestmark = pytest.mark.make_test
+both_writers = pytest.mark.usefixtures("writer_class")
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 SCHEMA = """
@@ -42,16 +44,18 @@ def shared(running_cluster, left_healed):
     with Database(running_cluster, SCHEMA) as db:
         yield db
         running_cluster.up()
+        assert db.settle(120)
+        assert db.differences() == []
 
 
 @pytest.fixture
 def db(shared, cluster):
-    """After each test, all regions can still write, and end equal with a valid chain."""
+    """After each test, the order goes on, and all regions have the same notes and a valid chain."""
     yield shared
-    for region in shared.regions:
-        note(shared.writer(region, timeout=120), str(uuid4()))
-    assert shared.settle(120)
-    assert shared.differences() == []
+    assert len({tuple(notes) for notes in everywhere(shared, "select * from note order by says")}) == 1
+    with shared.writer(US, timeout=120, patience=0.3).transaction() as connection:
+        connection.execute("delete from note")
+    catch_up(shared)
     assert verify(*(shared[region] for region in shared.regions))
 
 
@@ -69,12 +73,8 @@ def meanwhile(writer, says):
 
 
 def holders(db, says):
-    assert db.settle(120)
-    return [region for region in db.regions if db[region].execute("select from note where says = %s", [says]).rowcount]
-
-
-def end(connection):
-    return connection.execute("select coalesce(max(zk_id), 0) from chain").fetchone()[0]
+    found = everywhere(db, "select says from note")
+    return [region for region, notes in zip(db.regions, found, strict=True) if (says,) in notes]
 
 
 def no_number_is_empty(db, region):
@@ -84,6 +84,7 @@ def no_number_is_empty(db, region):
 # Order
 
 
+@both_writers
 def test_concurrent_transactions_of_all_regions_each_see_all_earlier_ones(db):
     writers = [db.writer(region, timeout=120, patience=30) for region in db.regions] * 8
     with ThreadPoolExecutor(9) as pool:
@@ -93,6 +94,7 @@ def test_concurrent_transactions_of_all_regions_each_see_all_earlier_ones(db):
     assert seen == list(range(seen[0], seen[0] + len(writers)))
 
 
+@both_writers
 def test_the_entry_is_written_before_the_block_and_commits_only_with_it(db):
     writer = db.writer(US)
     with writer.transaction() as connection:
@@ -100,6 +102,7 @@ def test_the_entry_is_written_before_the_block_and_commits_only_with_it(db):
         assert (end(connection), end(db[US])) == (number, number - 1)
 
 
+@both_writers
 def test_a_region_and_its_replicas_hold_a_transaction_until_the_one_before_it_has_arrived(db):
     before = end(db[AP])
     with db.hold(US, AP):
@@ -112,6 +115,7 @@ def test_a_region_and_its_replicas_hold_a_transaction_until_the_one_before_it_ha
     assert holders(db, "answer") == [US, EU, AP]
 
 
+@both_writers
 def test_a_connection_cannot_be_used_out_of_order_after_its_block(db):
     with db.writer(US).transaction() as connection:
         pass
@@ -119,6 +123,7 @@ def test_a_connection_cannot_be_used_out_of_order_after_its_block(db):
         connection.execute("insert into note values ('afterwards')")
 
 
+@both_writers
 def test_a_row_factory_of_the_user_is_kept(db):
     writer = replace(db.writer(US), connect=lambda name: psycopg.connect(**db.conninfo(name), row_factory=dict_row))
     with writer.transaction() as connection:
@@ -132,6 +137,7 @@ def test_a_row_factory_of_the_user_is_kept(db):
 
 
 @pytest.mark.parametrize("error", [ValueError("mine"), TimeoutError(), psycopg.OperationalError(), KeyboardInterrupt()])
+@both_writers
 def test_an_exception_of_the_block_is_raised_as_it_is_and_leaves_the_entry_alone(db, error):
     def fail(_):
         raise error
@@ -143,6 +149,7 @@ def test_an_exception_of_the_block_is_raised_as_it_is_and_leaves_the_entry_alone
     assert holders(db, "failed") == []
 
 
+@both_writers
 def test_a_constraint_that_fails_at_the_commit_raises_its_own_error(db):
     with pytest.raises(psycopg.errors.ForeignKeyViolation):
         note(db.writer(US), "deferred", lambda connection: connection.execute("insert into pair values (1, 2)"))
@@ -150,6 +157,7 @@ def test_a_constraint_that_fails_at_the_commit_raises_its_own_error(db):
     assert holders(db, "deferred") == []
 
 
+@both_writers
 def test_rollback_ends_the_block_silently_and_keeps_the_entry(db):
     def roll_back(_):
         raise psycopg.Rollback
@@ -165,6 +173,7 @@ def hide_an_error(connection):
 
 
 @pytest.mark.parametrize("mistake", [hide_an_error, psycopg.Connection.close])
+@both_writers
 def test_a_block_that_hides_a_failure_is_not_acknowledged(db, mistake):
     with pytest.raises(NotCommitted, match="Let the error end the block"):
         note(db.writer(US), "hidden", mistake)
@@ -172,11 +181,13 @@ def test_a_block_that_hides_a_failure_is_not_acknowledged(db, mistake):
 
 
 @pytest.mark.parametrize("statements", ["commit", "commit; select 1 / 0"])
+@both_writers
 def test_a_block_that_commits_by_itself_is_told_so(db, statements):
     with pytest.raises(MaybeCommitted, match="ran COMMIT"):
         note(db.writer(US), statements, lambda connection: connection.execute(statements))
 
 
+@both_writers
 def test_a_nested_transaction_is_refused(db):
     with pytest.raises(SetupError, match="outer block"):
         note(db.writer(US), "outer", lambda _: note(db.writer(EU), "inner"))
@@ -186,6 +197,7 @@ def test_a_nested_transaction_is_refused(db):
 # Dead, paused and late writers
 
 
+@both_writers
 def test_the_number_of_a_dead_writer_is_filled_in_the_name_of_its_primary(db):
     number = db.writer(AP).sequencer.take(AP)
     note(db.writer(US), "after the dead")
@@ -198,6 +210,7 @@ def test_a_fill_is_skipped_at_a_primary_that_lacks_the_entry_before_it(db):
         assert not insert(db[AP], Row(end(db[AP]) + 2, AP, "too early"))
 
 
+@both_writers
 def test_a_writer_whose_number_was_filled_does_not_run_its_block(db):
     writer = db.writer(AP, timeout=120)
 
@@ -212,12 +225,11 @@ def test_a_writer_whose_number_was_filled_does_not_run_its_block(db):
         pytest.fail("the block ran")
 
 
-def test_a_writer_that_loses_its_number_at_the_last_moment_does_not_run_its_block(db):
-    class Overtaken(Writer):
-        def _wait(self, *arguments):
-            previous = super()._wait(*arguments)
+def test_a_writer_that_loses_its_number_at_the_last_moment_does_not_run_its_block(db, writer_class):
+    class Overtaken(writer_class):
+        def _write(self, *arguments):
             meanwhile(db.writer(US), "last moment")
-            return previous
+            return super()._write(*arguments)
 
     writer = db.writer(AP)
     with pytest.raises(NotCommitted, match="too slow"):
@@ -225,6 +237,7 @@ def test_a_writer_that_loses_its_number_at_the_last_moment_does_not_run_its_bloc
     assert holders(db, "overtaken") == []
 
 
+@both_writers
 def test_a_slow_transaction_keeps_its_number_although_another_region_tries_to_fill_it(db):
     inside = threading.Event()
     waiting = "select from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'"
@@ -241,6 +254,7 @@ def test_a_slow_transaction_keeps_its_number_although_another_region_tries_to_fi
     assert holders(db, "slow") == [US, EU, AP]
 
 
+@both_writers
 def test_a_writer_that_pauses_in_its_transaction_is_overtaken_and_commits_nothing(db):
     def pause(_):
         meanwhile(db.writer(US, timeout=60), "during the pause")
@@ -251,20 +265,28 @@ def test_a_writer_that_pauses_in_its_transaction_is_overtaken_and_commits_nothin
     assert holders(db, "during the pause") == [US, EU, AP]
 
 
+@pytest.fixture
+def no_timers(monkeypatch):
+    """As in a frozen process."""
+    monkeypatch.setattr("pghc.core.checks._hang_up", lambda _: None)
+    monkeypatch.setattr("pghc.core._guards.turns.watchdog", lambda *_: nullcontext())
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has tcp_user_timeout")
-def test_a_writer_that_stops_reading_a_result_does_not_block_the_others_for_good(db, monkeypatch):
+@both_writers
+def test_a_writer_that_stops_reading_a_result_does_not_block_the_others_for_good(db, no_timers):
     def freeze(connection):
         connection.pgconn.send_query(b"select repeat('x', 1000000) from generate_series(1, 200)")
         meanwhile(db.writer(EU, timeout=60), "after the deaf")
         connection.close()
 
-    monkeypatch.setattr("pghc.core.checks._hang_up", lambda _: None)  # a frozen process has no timer
     with pytest.raises(NotCommitted):
         note(db.writer(US, timeout=3), "deaf", freeze)
     assert holders(db, "after the deaf") == [US, EU, AP]
 
 
-def test_a_writer_that_stops_amid_a_pipeline_does_not_block_the_others_for_good(db, monkeypatch):
+@both_writers
+def test_a_writer_that_stops_amid_a_pipeline_does_not_block_the_others_for_good(db, no_timers):
     def freeze(connection):
         connection.pgconn.enter_pipeline_mode()
         connection.pgconn.send_query_params(b"select 1", None)
@@ -272,12 +294,12 @@ def test_a_writer_that_stops_amid_a_pipeline_does_not_block_the_others_for_good(
         meanwhile(db.writer(EU, timeout=60), "after the mute")
         connection.close()
 
-    monkeypatch.setattr("pghc.core.checks._hang_up", lambda _: None)
     with pytest.raises(NotCommitted):
         note(db.writer(US, timeout=3, idle_timeout=60), "mute", freeze)
     assert holders(db, "after the mute") == [US, EU, AP]
 
 
+@both_writers
 def test_an_endless_statement_ends_with_the_time_out_and_frees_the_number(db):
     with pytest.raises(NotCommitted, match="timed out"):
         note(db.writer(US, timeout=3), "endless", lambda connection: connection.execute("select pg_sleep(1000)"))
@@ -288,6 +310,7 @@ def test_an_endless_statement_ends_with_the_time_out_and_frees_the_number(db):
 # Lost replies and servers
 
 
+@both_writers
 def test_a_lost_reply_of_zookeeper_leaves_no_gap_and_runs_the_block_once(db, monkeypatch):
     writer = db.writer(US)
     zookeeper = writer.sequencer.zookeeper
@@ -313,11 +336,11 @@ def commit_held(db, disturb):
     def slow_commit(connection):
         connection.execute("set client_connection_check_interval = 0")  # the server must not notice in time
         connection.execute("insert into slow_commit default values")
-        watchers.append(pool.submit(watch, connection))
+        watchers.append(pool.submit(watch, connection.fileno()))
 
-    def watch(connection):
+    def watch(descriptor):
         until("the commit is under way", lambda: db[US].execute(committing).rowcount > 0, 60)
-        disturb(connection)
+        disturb(descriptor)
 
     with ThreadPoolExecutor() as pool, db.connect(US) as gate:
         gate.execute("select pg_advisory_lock(1)")
@@ -325,9 +348,10 @@ def commit_held(db, disturb):
     watchers[0].result()
 
 
+@both_writers
 def test_a_commit_without_an_answer_may_have_happened(db):
-    def cut(connection):
-        with socket.fromfd(connection.fileno(), socket.AF_INET, socket.SOCK_STREAM) as line:
+    def cut(descriptor):
+        with socket.fromfd(descriptor, socket.AF_INET, socket.SOCK_STREAM) as line:
             line.shutdown(socket.SHUT_RDWR)
 
     with commit_held(db, cut) as slow_commit, pytest.raises(MaybeCommitted):
@@ -335,6 +359,7 @@ def test_a_commit_without_an_answer_may_have_happened(db):
     until("it has committed", lambda: holders(db, "unanswered") == [US, EU, AP], 30)
 
 
+@both_writers
 def test_an_exception_of_a_signal_handler_during_the_commit_does_not_pass_for_a_rollback(db, stack):
     class SoftTimeLimit(Exception):
         pass
@@ -352,6 +377,7 @@ def test_an_exception_of_a_signal_handler_during_the_commit_does_not_pass_for_a_
     until("it has committed", lambda: holders(db, "interrupted") == [US, EU, AP], 30)
 
 
+@both_writers
 def test_a_frozen_primary_does_not_hold_the_writer_beyond_its_time_out(db, cluster, stack):
     def freeze(connection):
         stack.enter_context(Faults(cluster).pause(f"{US}-primary"))
@@ -362,6 +388,7 @@ def test_a_frozen_primary_does_not_hold_the_writer_beyond_its_time_out(db, clust
     assert holders(db, "frozen") == []
 
 
+@both_writers
 def test_a_writer_without_its_primary_takes_no_number_so_the_others_continue(db, cluster):
     writer = db.writer(AP)
     assert db.settle()
@@ -371,6 +398,7 @@ def test_a_writer_without_its_primary_takes_no_number_so_the_others_continue(db,
         note(db.writer(US), "without ap-south")
 
 
+@both_writers
 def test_a_writer_without_zookeeper_says_so(db):
     writer = db.writer(US, timeout=1)
     unstarted = Sequencer(writer.sequencer.zookeeper, writer.sequencer.path)
@@ -379,6 +407,7 @@ def test_a_writer_without_zookeeper_says_so(db):
         note(replace(writer, sequencer=unstarted), "no quorum")
 
 
+@both_writers
 def test_retries_during_an_outage_name_the_missing_entry_and_abandon_no_more_numbers(db):
     writer = db.writer(AP, timeout=6, patience=0.2)
     with db.hold(US, AP):
@@ -392,6 +421,7 @@ def test_retries_during_an_outage_name_the_missing_entry_and_abandon_no_more_num
         assert writer.sequencer.last(sync=True) == taken
 
 
+@both_writers
 def test_a_writer_with_less_time_than_patience_gets_past_a_dead_one_by_retrying(db):
     writer = db.writer(US, timeout=4, patience=30)
     writer.sequencer.take(US)
@@ -400,6 +430,7 @@ def test_a_writer_with_less_time_than_patience_gets_past_a_dead_one_by_retrying(
     note(writer, "hasty")
 
 
+@both_writers
 def test_old_numbers_can_be_deleted_and_the_numbering_continues(db):
     writer = db.writer(US)
     sequencer = writer.sequencer
@@ -428,6 +459,7 @@ def test_numbers_that_may_not_be_deleted_are_not_reported_as_forgotten(db, stack
 # Refusals
 
 
+@both_writers
 def test_a_sequencer_that_is_behind_the_chain_is_refused_before_it_gives_out_a_number(db):
     writer = db.writer(US)
     note(writer, "numbered by the right path")
@@ -440,6 +472,7 @@ def test_a_sequencer_that_is_behind_the_chain_is_refused_before_it_gives_out_a_n
         note(replace(writer, sequencer=other), "lost path")
 
 
+@both_writers
 def test_a_connect_that_ignores_the_node_id_fills_nothing(db):
     writer = db.writer(US, patience=0.1)
     number = writer.sequencer.take(AP)
@@ -448,6 +481,7 @@ def test_a_connect_that_ignores_the_node_id_fills_nothing(db):
     assert end(db[US]) == number - 1
 
 
+@both_writers
 def test_connections_that_a_writer_cannot_use_are_refused_with_the_cause(db, cluster):
     closed = db.connect(US)
     closed.close()
@@ -480,6 +514,7 @@ def test_install_accepts_its_own_table_and_refuses_a_changed_one(db, change, cau
 @pytest.mark.parametrize(
     "wrong", [{"node_id": "1st"}, {"timeout": 0}, {"patience": float("nan")}, {"idle_timeout": -1}]
 )
+@both_writers
 def test_a_wrong_argument_is_refused(shared, wrong):
     with pytest.raises(SetupError):
         replace(shared.writer(US), **wrong)

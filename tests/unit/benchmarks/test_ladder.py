@@ -53,8 +53,8 @@ def test_no_value_is_cut_however_narrow_the_terminal(width: int, monkeypatch: py
 def test_the_comparison_names_the_fastest_valid_one_for_each_number_of_clients() -> None:
     table = comparison(LINES)
     assert list(zip(*(column.cells for column in table.columns), strict=True)) == [
-        ("all regions", "16", "-", "-", "312", "625", "-", "-", "250", "broadcast, 2.0 x causal"),
-        ("slowest region", "16", "-", "-", "100", "80.0", "-", "-", "0.0", "causal, 1.2 x broadcast"),
+        ("all regions", "16", "-", "-", "-", "312", "625", "-", "-", "250", "broadcast, 2.0 x causal"),
+        ("slowest region", "16", "-", "-", "-", "100", "80.0", "-", "-", "0.0", "causal, 1.2 x broadcast"),
     ]
 
 

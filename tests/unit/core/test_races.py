@@ -102,7 +102,9 @@ def test_a_writer_shows_that_it_lives_before_it_asks_for_its_number(monkeypatch)
     monkeypatch.setattr(guard, "claim", steps.claim)
     monkeypatch.setattr(guard, "Tables", Mock())
     servers = Mock(sequencer=steps, deadline=time.monotonic() + 60, begin=lambda _: Mock(last=START))
-    Writer(steps, US, Mock())._take(guard.Guard(servers, Limits(60, 1, 5, 0), None, Mock()))
+    checked = guard.Guard(servers, Limits(60, 1, 5, 0), None, Mock())
+    checked.check()
+    Writer(steps, US, Mock())._take(checked)
     assert [name for name, _, _ in steps.mock_calls] == ["announce", "take", "claim"]
 
 

@@ -1,0 +1,109 @@
+"""The numbers of a batch, and what a transaction in a batch needs besides the `Guard` of any transaction."""
+
+import time
+from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
+
+from ..chain import Row
+from ..connections import Connection, _set_up
+from ..errors import SetupError
+from .arguments import Limits
+from .guard import Guard
+from .line import Line
+from .outcome import Outcome
+from .primaries import Primaries
+from .session import Session
+from .timers import heartbeat
+
+
+class Batch:
+    """The consecutive numbers that a writer holds: first the ``used`` ones, then the ``unused`` ones."""
+
+    def __init__(self) -> None:
+        self.numbers = range(0)
+        self._used = 0
+        self.began: float | None = None  # when the first number was used
+        self.awaited = 0  # the entry of another writer for which a caller has last waited
+        self.awaited_since = 0.0
+
+    @property
+    def used(self) -> range:
+        return self.numbers[: self._used]
+
+    @property
+    def unused(self) -> range:
+        return self.numbers[self._used :]
+
+    def is_running(self) -> bool:
+        """Whether the next transaction can begin without ZooKeeper and the other regions."""
+        return bool(self.used and self.unused)
+
+    def replace(self, numbers: range) -> None:
+        self._used, self.began, self.numbers = 0, None, numbers
+
+    def use_up_to(self, number: int) -> None:
+        self._used = max(self._used, number + 1 - self.numbers.start)
+        if self.used and self.began is None:
+            self.began = time.monotonic()
+        if number >= self.awaited:
+            self.awaited = 0
+
+    def use_all(self) -> None:
+        self._used = len(self.numbers)
+
+
+class BatchGuard(Guard):
+    """The guard of one turn. It checks the set-up once for each batch and connection, and the rest for each block."""
+
+    def __init__(
+        self,
+        primaries: Primaries,
+        limits: Limits,
+        local: Collection[str] | None,
+        outcome: Outcome,
+        *,
+        session: Session,
+        batch: Batch,
+        line: Line,
+    ) -> None:
+        super().__init__(primaries, limits, local, outcome)
+        self.batch = batch
+        self.line = line
+        self._session = session
+        self._is_checked = False
+
+    def check(self) -> None:
+        if self._is_checked:
+            return
+        try:
+            _set_up(self.db, self._node_id, time.monotonic() + self._limits.timeout)  # later turns keep these limits
+            super().check()
+        except SetupError:
+            self._session.is_reusable = False  # connect() may lead to the right server next time
+            raise
+        self._is_checked = True
+
+    def before_taking(self, fill: Callable[[Guard, Row], None]) -> None:
+        self.check()
+        self._session.drop_notifications()
+        super().before_taking(fill)
+        if len(self.line) > 1 and self.seconds_left() < self._limits.time_to_take_a_batch:
+            raise TimeoutError("too little time was left to take a number")  # it would abandon those of all in line
+
+    def waits_in_vain(self, last: Row, patience: float | None = None) -> bool:
+        """The wait of earlier callers counts, too. Otherwise each might time out before its patience has run out."""
+        if self.batch.awaited != last.zk_id + 1:
+            self.batch.awaited, self.batch.awaited_since = last.zk_id + 1, time.monotonic()
+        elif time.monotonic() - self.batch.awaited_since > self._limits.old_age:
+            patience = self._limits.patience_when_old
+        return super().waits_in_vain(last, patience)
+
+    def batch_has_run_too_long(self) -> bool:
+        return self.batch.began is not None and time.monotonic() - self.batch.began > self._limits.batch_time
+
+    def showing_life(self) -> AbstractContextManager[None]:
+        """Surrounds a long wait, during which the server must not take this writer for frozen."""
+        return heartbeat(self.db)
+
+    def lend_connection(self) -> AbstractContextManager[Connection]:
+        return self._session.lend()

@@ -1,0 +1,135 @@
+"""The one connection of a `BatchWriter`. Each block gets it as ``connect`` has made it, and cannot keep it."""
+
+import copy
+import selectors
+import socket
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
+import psycopg
+from psycopg.pq import PGconn, TransactionStatus
+from psycopg.rows import tuple_row
+
+from ..checks import _hang_up
+from ..connections import Connect, Connection, _opened, query
+from . import settings
+from .owners import statement_to_own
+
+#: Removes all that a block can leave in a session, except settings, locks and prepared statements.
+CLEAR = "close all; unlisten *; discard temp; discard sequences"
+
+#: Whether the session has something that `CLEAR` or the release of its locks would take away.
+HAS_MORE_THAN_SETTINGS = """select exists (select from pg_cursors where is_holdable)
+    or exists (select from pg_listening_channels())
+    or exists (select from pg_depend where refclassid = 'pg_namespace'::regclass and refobjid = pg_my_temp_schema())
+    or exists (select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid())"""
+
+#: Until a flush, the counters that tables.py reads include the earlier transactions of this connection.
+FLUSH_COUNTERS = "select pg_stat_force_next_flush()"
+
+#: What PREPARE has made. DEALLOCATE ALL would also remove the writer's own statements, which are costly to plan.
+PREPARED = "select name, prepare_time::text from pg_prepared_statement() where from_sql"
+
+#: By default, psycopg prepares a statement once it has run it so often.
+DEFAULT_PREPARE_THRESHOLD = 5
+
+_CLOSED = PGconn.connect_start(b"=")  # libpq refuses this address before it opens anything
+_CLOSED.finish()
+
+
+class Session:
+    """A new connection to the writer's primary, ``db``. It is closed after a turn unless it ``is_reusable``."""
+
+    def __init__(self, connect: Connect, node_id: str) -> None:
+        self.is_reusable = False
+        self.is_hung_up = False
+        self._restore = ""
+        self._prepared: set[tuple[str, ...]] = set()
+        with ExitStack() as stack:
+            self.db = stack.enter_context(_opened(connect, node_id, None))
+            self._socket = stack.enter_context(socket.fromfd(self.db.fileno(), socket.AF_INET, socket.SOCK_STREAM))
+            self._custom_names = settings.names_in_earlier_statements(self.db)
+            self._encoding = self.db.info.encoding
+            self._prepare_threshold = self.db.prepare_threshold
+            self._resources = stack.pop_all()
+
+    def close(self) -> None:
+        self._resources.close()
+
+    def hang_up(self) -> None:
+        """Make every statement fail, also one in flight. Any thread may call this."""
+        self.is_hung_up = True
+        _hang_up(self._socket)
+
+    def has_ended(self) -> bool:
+        """Whether the connection is closed, or the server has ended a paused transaction. Any thread may ask."""
+        if not self.db.lock.acquire(blocking=False):
+            return False  # a statement is in flight, and would notice
+        try:
+            if self.db.pgconn.transaction_status not in (TransactionStatus.INTRANS, TransactionStatus.INERROR):
+                return self.db.closed
+            with selectors.DefaultSelector() as selector:  # in a transaction, only a last error comes unasked
+                selector.register(self._socket, selectors.EVENT_READ)
+                return bool(selector.select(0))
+        finally:
+            self.db.lock.release()
+
+    def begin(self, numbers: range, silence: float) -> None:
+        """Record the state that each block will get, and prepare the first turn as `reset` does a later one."""
+        if query(self.db, HAS_MORE_THAN_SETTINGS).fetchone() == (True,):  # only connect() can make that again
+            self._run(_limit_silence(silence), statement_to_own(numbers, release_others=False))
+            return
+        self._restore = settings.statements_to_restore(self.db, self._custom_names)
+        self._prepared = self._clear(numbers, silence)
+        self.is_reusable = True
+
+    def reset(self, numbers: range, silence: float | None) -> None:
+        """Undo what the last turn has left, and hold the locks of ``numbers``. `is_reusable` tells if that worked.
+
+        The server ends the session after ``silence`` seconds without a statement. Otherwise a frozen process would
+        keep its locks, and the other writers would spend their patience on each of its numbers.
+        """
+        can_be_reset = self.is_reusable and self.is_idle() and self.db.info.encoding == self._encoding
+        self.is_reusable = False
+        with suppress(psycopg.Error):
+            self.is_reusable = can_be_reset and self._clear(numbers, silence) == self._prepared
+
+    def is_idle(self) -> bool:
+        return not self.is_hung_up and self.db.pgconn.transaction_status == TransactionStatus.IDLE
+
+    def drop_notifications(self) -> None:
+        """psycopg keeps each notification until somebody reads it."""
+        list(self.db.notifies(timeout=0))
+
+    @contextmanager
+    def lend(self) -> Iterator[Connection]:
+        """A second object for this connection, which is closed after the block, with its cursors.
+
+        A statement on it would otherwise run in another caller's transaction, or outside the order.
+        """
+        lent = copy.copy(self.db)
+        try:
+            if self._prepare_threshold == DEFAULT_PREPARE_THRESHOLD:
+                self.db.prepare_threshold = sys.maxsize  # a prepared "select *" would fail after a migration
+            yield lent
+        finally:
+            lent.pgconn = _CLOSED
+            self.db.prepare_threshold = self._prepare_threshold
+
+    def _clear(self, numbers: range, silence: float | None) -> set[tuple[str, ...]]:
+        """The work of `reset`. Returns the session's prepared statements."""
+        locks = statement_to_own(numbers, release_others=True)
+        return self._run(CLEAR, self._restore, _limit_silence(silence), locks, FLUSH_COUNTERS, PREPARED)
+
+    def _run(self, *statements: str) -> set[tuple[str, ...]]:
+        """Run the statements in one round trip. Returns the rows of the last one."""
+        text = "; ".join(statements).encode(self._encoding)
+        cursor = psycopg.Cursor(self.db, row_factory=tuple_row).execute(text, prepare=False)
+        while cursor.nextset():
+            pass
+        return set(cursor)
+
+
+def _limit_silence(seconds: float | None) -> str:
+    return f"set idle_session_timeout = '{seconds:f}s'" if seconds else ""

@@ -1,0 +1,48 @@
+"""Reads what ``connect`` has set in a session, so that it can be set again after each block.
+
+Postgres lists no custom setting, such as ``app.tenant``, and tells its value only by name. The names come from the
+database's policies, defaults and functions, and from the statements that psycopg has counted on this connection.
+psycopg has no public name for those, so `names_in_earlier_statements` reads a private attribute, if it exists.
+"""
+
+import re
+from collections.abc import Collection
+from contextlib import suppress
+
+from psycopg import sql
+
+from ..connections import Connection, query
+
+#: In the order in which they can be set again. The role comes last, because it may lack the right to set the others.
+SETTINGS = r"""
+with code (text) as (
+    select prosrc from pg_proc where oid >= 16384  -- lower ones are Postgres' own
+    union all select pg_get_function_sqlbody(oid) from pg_proc where oid >= 16384 and prosqlbody is not null
+    union all select concat(pg_get_expr(polqual, polrelid), pg_get_expr(polwithcheck, polrelid)) from pg_policy
+    union all select pg_get_expr(adbin, adrelid) from pg_attrdef where adbin::text like '%%:consttype 25 %%'),
+custom (name) as (
+    select (regexp_matches(text, 'current_setting\s*\(\s*''([\w$]+\.[\w$.]+)''', 'gi'))[1] from code
+    union select unnest(%s::text[])),
+names (name, step) as (
+    select name, 1 from pg_settings where source = 'session'
+        and name not in ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
+    union select name, 1 from custom where 'NO_SHOW_ALL' = any (pg_settings_get_flags(name))
+    union values ('session_authorization', 2), ('role', 3))
+select name, current_setting(name) from names order by step"""
+
+
+def names_in_earlier_statements(db: Connection) -> set[str]:
+    """Each name with a dot in the statements that ``connect`` has run."""
+    names = set()
+    with suppress(AttributeError):
+        for statement, _ in [*db._prepared._counts, *db._prepared._names]:
+            names.update(re.findall(r"[\w$]+\.[\w$.]+", statement.decode(db.info.encoding).replace('"', "")))
+    return names
+
+
+def statements_to_restore(db: Connection, custom_names: Collection[str]) -> str:
+    """SQL that gives the session the settings and the role that it has now."""
+    calls = []
+    for name, value in query(db, SETTINGS, list(custom_names), prepare=False):
+        calls.append(sql.SQL("pg_catalog.set_config({}, {}, false)").format(name, value).as_string(db))
+    return f"reset session authorization; set role none; reset all; select {', '.join(calls)}"

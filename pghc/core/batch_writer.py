@@ -1,0 +1,101 @@
+"""The same four rules under load: the waiting transactions of a process take consecutive numbers.
+
+With `Writer`, the next number usually belongs to another region, so each transaction waits for a message across an
+ocean. In a batch, only the first one does::
+
+    Writer         us ~ ap ~ eu ~ us ~ eu ~ ap ~ us ~ ap ~ eu        (~ is an ocean)
+    BatchWriter    us us us ~ ap ap ap ~ eu eu eu
+
+Callers wait in line. In its turn, each runs its own transaction in its own thread, on the writer's one connection.
+
+Any caller may use the batch's next number, even one that came after the numbers were taken. That keeps the real-time
+order, because a number without an entry is higher than the number of every acknowledged transaction.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Self
+
+from ._guards.batch import Batch, BatchGuard
+from ._guards.turns import Turns
+from .chain import Row, following
+from .connections import Connection, insert, last_entry
+from .writer import Writer
+
+__all__ = ["BatchWriter"]
+
+#: The most numbers in one batch.
+_BATCH_NUMBERS = 64
+
+
+@dataclass(frozen=True)
+class BatchWriter(Writer):
+    """A `Writer` for many threads, which share one connection and take their numbers together.
+
+    Make one for each process. `close` ends it, as does the end of a ``with``.
+    """
+
+    _turns: Turns = field(init=False, repr=False, compare=False)
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        turns = Turns(self.sequencer, self.node_id, self.connect, self._limits(), self.local, give_up=self._fill_own)
+        object.__setattr__(self, "_turns", turns)  # the class is frozen
+
+    @contextmanager
+    def transaction(self, connection: Connection | None = None) -> Iterator[Connection]:
+        """A transaction that sees all earlier ones of all regions, with the outcomes of `Writer.transaction`.
+
+        On a ``connection`` of the caller, it joins no batch, and runs as that of a `Writer`.
+        """
+        if connection is not None:
+            with super().transaction(connection) as db:
+                yield db
+            return
+        with self._turns.wait_in_line() as guard:
+            previous = self._reach_next_number(guard, guard.batch)
+            with self._write(guard, following(previous, self.node_id)), guard.lend_connection() as db:
+                yield db
+
+    def close(self) -> None:
+        """Refuse new transactions, wait up to ``timeout`` for those that have begun, and close the connection."""
+        self._turns.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _reach_next_number(self, guard: BatchGuard, batch: Batch) -> Row:
+        """Use the batch's next number, or the first one of a new batch. Returns the entry before it."""
+        if guard.batch_has_run_too_long():  # it is the other regions' turn
+            batch.use_all()
+        last = self._fill_own(guard.db, batch.used)  # a transaction that loses the connection leaves its number empty
+        batch.use_up_to(last.zk_id)  # another writer may have lost patience, and filled some
+
+        if last.zk_id + 1 not in batch.unused:  # usually, only the first transaction of a batch gets here
+            with guard.showing_life():
+                if not batch.unused:
+                    batch.replace(self._take_batch(guard))
+                last = self._wait(guard, batch.unused[0])  # rule 2
+        batch.use_up_to(last.zk_id + 1)
+        return last
+
+    def _take_batch(self, guard: BatchGuard) -> range:
+        """Rule 1: take a number for each caller who is in line now. It never waits for more callers."""
+        guard.before_taking(self._fill)
+        count = min(len(guard.line), _BATCH_NUMBERS)
+        numbers = self.sequencer._take_consecutive(self.node_id, count, guard.seconds_left())
+        guard.after_taking(*numbers)
+        return numbers
+
+    def _fill_own(self, db: Connection, numbers: range) -> Row:
+        """Rule 4: insert the missing entries of ``numbers`` alone, if they are the next. Returns the last entry."""
+        while (last := last_entry(db)).zk_id + 1 in numbers:
+            entries = [following(last, self.node_id)]
+            while entries[-1].zk_id + 1 in numbers:
+                entries.append(following(entries[-1], self.node_id))
+            insert(db, *entries)
+        return last
