@@ -15,6 +15,10 @@ from .primaries import Primaries
 from .session import Session
 from .timers import heartbeat
 
+#: Few transactions are quicker. A caller sleeps for this long per entry that must arrive before it needs to look again.
+LEAST_ENTRY_SECONDS = 0.002
+LONGEST_SLEEP_SECONDS = 0.03
+
 
 class Batch:
     """The consecutive numbers that a writer holds: first the ``used`` ones, then the ``unused`` ones."""
@@ -96,6 +100,9 @@ class BatchGuard(Guard):
             self.batch.awaited, self.batch.awaited_since = last.zk_id + 1, time.monotonic()
         elif time.monotonic() - self.batch.awaited_since > self._limits.old_age:
             patience = self._limits.patience_when_old
+        if self.batch.unused:  # a query after each of many entries would slow down the server that applies them
+            entries_between = self.batch.unused[0] - self.batch.awaited - 1
+            time.sleep(min(entries_between * LEAST_ENTRY_SECONDS, LONGEST_SLEEP_SECONDS))
         return super().waits_in_vain(last, patience)
 
     def batch_has_run_too_long(self) -> bool:

@@ -72,6 +72,8 @@ class Session:
             with selectors.DefaultSelector() as selector:  # in a transaction, only a last error comes unasked
                 selector.register(self._socket, selectors.EVENT_READ)
                 return bool(selector.select(0))
+        except OSError:  # the process has no descriptor left; the deadline still holds
+            return False
         finally:
             self.db.lock.release()
 

@@ -4,39 +4,62 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 import psycopg
 
 from ..connections import Connection, query
 from .session import Session
 
-#: How often the watchdog looks whether the server has ended the session.
-WATCH_SECONDS = 0.1
+#: How often the watchdog looks at the clock and the session.
+WATCH_SECONDS = 0.05
 #: Well below `Limits.silence`.
 HEARTBEAT_SECONDS = 0.5
 
 
-@contextmanager
-def watchdog(session: Session, deadline: float, then: Callable[[], None]) -> Iterator[None]:
-    """Shut the session and call ``then``, at the deadline or once the server has ended its transaction."""
-    finished = threading.Event()
-    deciding = threading.Lock()  # after the block, the session may be another caller's
+class _Watch(NamedTuple):
+    session: Session
+    deadline: float
+    then: Callable[[], None]
 
-    def watch() -> None:
-        while not finished.wait(min(WATCH_SECONDS, deadline - time.monotonic())):
-            with deciding:
-                if finished.is_set() or (time.monotonic() < deadline and not session.has_ended()):
+
+class Watchdog:
+    """Watches one turn at a time. Its thread serves consecutive turns, and ends in the first pause."""
+
+    def __init__(self) -> None:
+        self._watch: _Watch | None = None
+        self._has_thread = False
+        self._deciding = threading.Lock()  # after a turn, its session may be another caller's
+
+    @contextmanager
+    def watching(self, session: Session, deadline: float, then: Callable[[], None] = lambda: None) -> Iterator[None]:
+        """Shut the session and call ``then``, at the deadline or once the server has ended its transaction."""
+        watch = _Watch(session, deadline, then)
+        try:
+            with self._deciding:
+                self._watch = watch
+                if not self._has_thread:
+                    threading.Thread(target=self._run, name="pghc watchdog", daemon=True).start()
+                    self._has_thread = True
+            yield
+        finally:
+            with self._deciding:
+                if self._watch is watch:
+                    self._watch = None
+
+    def _run(self) -> None:
+        while True:
+            time.sleep(WATCH_SECONDS)
+            with self._deciding:
+                watch = self._watch
+                if watch and time.monotonic() < watch.deadline and not watch.session.has_ended():
                     continue
-                session.hang_up()
-            then()
+                self._watch, self._has_thread = None, False
+                if watch is None:
+                    return
+                watch.session.hang_up()
+            watch.then()
             return
-
-    try:
-        threading.Thread(target=watch, name="pghc watchdog", daemon=True).start()
-        yield
-    finally:
-        with deciding:
-            finished.set()
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from .line import Line, Place
 from .outcome import Outcome
 from .primaries import Primaries
 from .session import Session
-from .timers import watchdog
+from .timers import Watchdog
 
 
 class Turns:
@@ -46,6 +46,7 @@ class Turns:
         self._batch = Batch()
         self._line = Line(limits.timeout, next_turn_is_long=lambda: not self._batch.is_running())
         self._session: Session | None = None  # None during a turn, so that a stuck caller can keep its own
+        self._watchdog = Watchdog()
         self._is_closed = False
         self._process = os.getpid()
 
@@ -124,7 +125,11 @@ class Turns:
             primaries, self._limits, self._local, outcome, session=session, batch=self._batch, line=self._line
         )
         try:
-            with watchdog(session, deadline, leave_for_a_stuck_block), outcome.watching(session.db), closing(guard):
+            with (
+                self._watchdog.watching(session, deadline, leave_for_a_stuck_block),
+                outcome.watching(session.db),
+                closing(guard),
+            ):
                 yield guard
         finally:
             self._keep_or_close(session)
@@ -169,7 +174,7 @@ class Turns:
         if session is None:
             return
         try:
-            with watchdog(session, deadline, lambda: None):
+            with self._watchdog.watching(session, deadline):
                 session.reset(range(0), silence=None)
         finally:
             if self._is_closed:

@@ -269,7 +269,7 @@ def test_a_writer_that_pauses_in_its_transaction_is_overtaken_and_commits_nothin
 def no_timers(monkeypatch):
     """As in a frozen process."""
     monkeypatch.setattr("pghc.core.checks._hang_up", lambda _: None)
-    monkeypatch.setattr("pghc.core._guards.turns.watchdog", lambda *_: nullcontext())
+    monkeypatch.setattr("pghc.core._guards.timers.Watchdog.watching", lambda *_: nullcontext())
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has tcp_user_timeout")
