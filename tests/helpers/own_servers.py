@@ -18,6 +18,24 @@ US, EU, AP = "us-east", "eu-west", "ap-south"
 PAGE = (ROOT / "docs/core/index.md").read_text()
 
 
+#: The tests log in and restart subscriptions hundreds of times.
+QUICKER = """for port in {ports}; do psql -q -p $port <<END
+    set scram_iterations = 1;
+    alter role postgres password '$PGPASSWORD';
+    alter system set wal_retrieve_retry_interval = '500ms';
+    alter system set wal_writer_delay = '20ms';
+    select pg_reload_conf();
+END
+done
+"""
+
+
+def in_memory():
+    """A folder in which fsync costs nothing, or None. The page's servers flush thousands of files."""
+    folder = "/dev/shm"  # noqa: S108 (tempfile makes a private folder in it)
+    return folder if os.access(folder, os.W_OK) and shutil.disk_usage(folder).free > 4 * 2**30 else None
+
+
 def listens(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", int(port))) == 0
@@ -28,7 +46,7 @@ def set_up_as_the_page_says(stack):
     page = re.sub("|".join(ports), lambda found: ports[found[0]], PAGE)
     blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", page, re.DOTALL | re.MULTILINE))  # the last of each language
     tools = find_tools(print)
-    project = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    project = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=in_memory())))
     shutil.copytree(ROOT / "pghc/core", project / "order", ignore=shutil.ignore_patterns("__pycache__"))
     (project / "zoo.cfg").write_text(blocks["ini"])
     user = {}
@@ -43,7 +61,8 @@ def set_up_as_the_page_says(stack):
     stack.callback(stack.enter_context(subprocess.Popen(server, **options)).kill)
     stop = 'for data in data-*; do pg_ctl stop --mode immediate --pgdata "$data"; done'
     stack.callback(subprocess.run, ["bash", "-c", stop], **options, timeout=120, check=False)
-    script = blocks["sh"] + 'echo "$PGHOST $PGUSER $PGPASSWORD"'
+    quicker = QUICKER.format(ports=" ".join(ports[each] for each in ("5501", "5502", "5503")))
+    script = blocks["sh"] + quicker + 'echo "$PGHOST $PGUSER $PGPASSWORD"'
     done = subprocess.run(["bash", "-ec", script], **options, capture_output=True, timeout=200, check=False)
     assert done.returncode == 0, done.stdout + done.stderr + "".join(log.read_text() for log in project.glob("*.log"))
     assert "ERROR" not in done.stderr
