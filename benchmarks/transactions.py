@@ -3,8 +3,8 @@
 The one primary has no synchronous replica, as the primaries of `pghc.core` have none. Each of its clients keeps a
 connection open, and sends BEGIN, each statement and COMMIT one by one, or calls a stored procedure once.
 
-Under load, each client reads a row and writes it back: all the same row, or each its own. For the latency, one client
-at a time runs 1, 5 and 20 statements, each of which needs the result of the one before it.
+Under load, each client reads a row and writes it back. The clients share one row, or have one each. For the latency,
+one client at a time runs 1, 5 and 20 statements, each of which needs the result of the one before it.
 
 `pghc bench` uses `Transactions` and `Batches` from here, for which each append is an empty transaction.
 """

@@ -59,7 +59,7 @@ class BatchWriter(Writer):
                 yield db
 
     def close(self) -> None:
-        """Refuse new transactions, wait up to ``timeout`` for those that have begun, and close the connection."""
+        """Refuse new transactions, wait up to ``timeout`` for the others, and close the connection."""
         self._turns.close()
 
     def __enter__(self) -> Self:

@@ -39,7 +39,7 @@ class Line:
             self._places.append(place)
 
     def leave(self, place: Place, if_last: Place | None = None) -> None:
-        """Remove ``place`` if it is in line, and pass its turn on. If nobody else is in line, ``if_last`` joins."""
+        """Remove ``place`` if it is in line, and pass its turn on. If it was the last one, ``if_last`` joins."""
         with self._changed:
             if place not in self._places:
                 return

@@ -28,7 +28,7 @@ HAS_MORE_THAN_SETTINGS = """select exists (select from pg_cursors where is_holda
 #: Until a flush, the counters that tables.py reads include the earlier transactions of this connection.
 FLUSH_COUNTERS = "select pg_stat_force_next_flush()"
 
-#: What PREPARE has made. DEALLOCATE ALL would also remove the writer's own statements, which are costly to plan.
+#: The statements of PREPARE. DEALLOCATE ALL would also remove the writer's own statements, which are costly to plan.
 PREPARED = "select name, prepare_time::text from pg_prepared_statement() where from_sql"
 
 #: By default, psycopg prepares a statement once it has run it so often.
@@ -101,7 +101,7 @@ class Session:
         return not self.is_hung_up and self.db.pgconn.transaction_status == TransactionStatus.IDLE
 
     def drop_notifications(self) -> None:
-        """psycopg keeps each notification until somebody reads it."""
+        """psycopg keeps each notification until it is read."""
         list(self.db.notifies(timeout=0))
 
     @contextmanager

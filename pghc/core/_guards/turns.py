@@ -77,7 +77,7 @@ class Turns:
         try:
             self._line.join(place)
         finally:
-            self._leave(place, place.came)  # whoever leaves last closes the connection
+            self._leave(place, place.came)  # the last caller closes the connection
 
     def _refuse_misuse(self) -> None:
         if os.getpid() != self._process:

@@ -32,7 +32,7 @@ def closed_afterwards(monkeypatch):
 
 @pytest.fixture(params=[Writer, BatchWriter])
 def writer_class(request, closed_afterwards):
-    """Runs the test for each writer. `Database.writer` gives that one."""
+    """Runs the test for each writer. `Database.writer` gives a writer of that class."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(database, "Writer", request.param)
         yield request.param

@@ -1,4 +1,4 @@
-"""What only BatchWriter has: its batches, its line and its one connection. test_rules.py has what both share."""
+"""The batches, the line and the one connection of BatchWriter. test_rules.py tests its guarantees."""
 
 import threading
 import time
@@ -50,7 +50,7 @@ def db(shared, cluster, closed_afterwards):
 
 @pytest.fixture
 def connections():
-    """Those that `writer` has opened."""
+    """The connections that `writer` has opened."""
     return []
 
 

@@ -137,7 +137,9 @@ def test_a_path_has_all_the_numbers_that_the_manual_promises_and_then_refuses(tm
     tools = find_tools(print)
     [port] = free_ports(1)
     (tmp_path / "version-2").mkdir()
-    (tmp_path / "version-2/snapshot.1").write_bytes(snapshot({"/half": 2**30 - 1, "/end": 2**31 - 2, "/batch": 2**31 - 3}))
+    (tmp_path / "version-2/snapshot.1").write_bytes(
+        snapshot({"/half": 2**30 - 1, "/end": 2**31 - 2, "/batch": 2**31 - 3})
+    )
     (tmp_path / "zoo.cfg").write_text(
         f"dataDir={tmp_path}\nclientPortAddress=127.0.0.1\nclientPort={port}\nadmin.enableServer=false"
     )

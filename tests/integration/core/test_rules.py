@@ -50,7 +50,7 @@ def shared(running_cluster, left_healed):
 
 @pytest.fixture
 def db(shared, cluster):
-    """After each test, the order goes on, and all regions have the same notes and a valid chain."""
+    """After each test, the order continues, and all regions have the same notes and a valid chain."""
     yield shared
     assert len({tuple(notes) for notes in everywhere(shared, "select * from note order by says")}) == 1
     with shared.writer(US, timeout=120, patience=0.3).transaction() as connection:

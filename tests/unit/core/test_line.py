@@ -1,4 +1,4 @@
-"""Who gets the next turn in the line of a BatchWriter."""
+"""The choice of the next caller in the line of a BatchWriter."""
 
 import pytest
 
