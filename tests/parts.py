@@ -6,7 +6,7 @@ import pytest
 
 #: A test belongs to the first part that matches it. The last part of each table takes all other tests.
 WITHOUT_KIND = {
-    "copies": ("released/test_lessons.py*",),
+    "old_lessons": ("released/test_lessons.py*",),
     "releases": ("released/*",),
     "course": ("notebooks/*", "unit/lab/*", "integration/repository/*"),
     "explore": ("integration/explore/*", "browser/*"),
@@ -26,7 +26,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--part", choices=PARTS, help="run only the tests of this part; see tests/parts.py")
 
 
-@pytest.hookimpl(trylast=True)  # a folder's conftest.py may add the mark `kind`
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if part := config.getoption("part"):
         items[:] = [item for item in items if _part_of(item) == part]

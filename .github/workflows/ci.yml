@@ -97,7 +97,7 @@ jobs:
         os: [ubuntu-24.04, ubuntu-24.04-arm]
         stage:
           - weekly_quick
-          - weekly_copies
+          - weekly_old_lessons
           - weekly_releases
           - weekly_course
           - weekly_explore

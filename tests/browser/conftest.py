@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
@@ -15,9 +14,6 @@ from pghc.cluster.local.embedded import Embedded
 from pghc.live import show
 from tests.helpers.browsing import Address, looking, opened, serving
 from tests.helpers.clusters import begun
-
-# That file takes the pictures for README and the manual. Its checks repeat those of test_page.py
-collect_ignore = [] if os.environ.get("PGHC_PICTURES") else ["test_pictures.py"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -22,7 +22,7 @@ def short_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(control, "for_any_terminal", lambda command, _backend: command)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive("its checks repeat those of test_page.py")
 def test_pictures_of_a_broken_and_of_a_valid_chain(chromium: Browser, address: Address, tmp_path: Path) -> None:
     place = KEPT if os.environ.get("PGHC_PICTURES") else tmp_path
     place.mkdir(exist_ok=True)

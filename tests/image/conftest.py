@@ -15,7 +15,6 @@ from tests.helpers.containers import IMAGE
 def pytest_collection_modifyitems(items):
     for item in items:
         if Path(__file__).parent in item.path.parents:
-            item.add_marker(pytest.mark.kind)
             item.add_marker(pytest.mark.timeout(3600))  # the first test builds the image
 
 

@@ -17,7 +17,7 @@ from tests.helpers.containers import docker
 from tests.helpers.lessons_run import NOTEBOOKS
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.exhaustive("it installs a hub, and starts a container per student")
+pytestmark = [pytest.mark.kind, pytest.mark.exhaustive("it installs a hub, and starts a container per student")]
 
 IDLE_SECONDS = 60
 #: Below the ports that the system gives to outgoing connections. The hub takes three.

@@ -15,7 +15,6 @@ from pghc.workload.chains import begin_chain
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if "tests/kind/" in item.path.as_posix():
-            item.add_marker(pytest.mark.kind)
             item.add_marker(pytest.mark.timeout(600))
 
 

@@ -60,7 +60,8 @@ def missing_pages(text: str) -> list[str]:
 
 def test_no_file_names_a_page_or_an_anchor_that_does_not_exist() -> None:
     tracked = git("ls-files", "-z")
-    names = tracked.decode().split("\0") if tracked else list(PAGES)  # a copy may lack .git
+    known = [*PAGES, *(str(path.relative_to(ROOT)) for path in SOURCES)]
+    names = tracked.decode().split("\0") if tracked else known  # a copy may lack .git
     missing = {
         name: missing_pages((ROOT / name).read_text(errors="replace"))
         for name in names
