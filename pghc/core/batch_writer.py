@@ -9,7 +9,10 @@ ocean. In a batch, only the first one does::
 Callers wait in line. In its turn, each runs its own transaction in its own thread, on the writer's one connection.
 
 Any caller may use the batch's next number, even one that came after the numbers were taken. That keeps the real-time
-order, because a number without an entry is higher than the number of every acknowledged transaction.
+order. The chain has no gaps, so a number without an entry is higher than that of every acknowledged transaction.
+
+A ``batch`` splits its numbers in two ranges. ``batch.unused`` are still free for a caller. ``batch.used`` are the ones
+before them, and each of those must get an entry. As in ``writer.py``, you need not read the guards.
 """
 
 from collections.abc import Iterator
@@ -25,9 +28,6 @@ from .writer import Writer
 
 __all__ = ["BatchWriter"]
 
-#: The most numbers in one batch.
-_BATCH_NUMBERS = 64
-
 
 @dataclass(frozen=True)
 class BatchWriter(Writer):
@@ -40,6 +40,7 @@ class BatchWriter(Writer):
 
     def __post_init__(self) -> None:
         super().__post_init__()
+        # When the last caller leaves the line, it gives up the numbers that are left
         turns = Turns(self.sequencer, self.node_id, self.connect, self._limits(), self.local, give_up=self._fill_own)
         object.__setattr__(self, "_turns", turns)  # the class is frozen
 
@@ -56,7 +57,7 @@ class BatchWriter(Writer):
         with self._turns.wait_in_line() as guard:
             previous = self._reach_next_number(guard, guard.batch)
             with self._write(guard, following(previous, self.node_id)), guard.lend_connection() as db:
-                yield db
+                yield db  # the block cannot use it afterwards, when it is the next caller's
 
     def close(self) -> None:
         """Refuse new transactions, wait up to ``timeout`` for the others, and close the connection."""
@@ -71,12 +72,12 @@ class BatchWriter(Writer):
     def _reach_next_number(self, guard: BatchGuard, batch: Batch) -> Row:
         """Use the batch's next number, or the first one of a new batch. Returns the entry before it."""
         if guard.batch_has_run_too_long():  # it is the other regions' turn
-            batch.use_all()
-        last = self._fill_own(guard.db, batch.used)  # a transaction that loses the connection leaves its number empty
+            batch.cut_short()  # all its numbers now count as used
+        last = self._fill_own(guard.db, batch.used)  # fills those, and the number of a transaction that was cut off
         batch.use_up_to(last.zk_id)  # another writer may have lost patience, and filled some
 
-        if last.zk_id + 1 not in batch.unused:  # usually, only the first transaction of a batch gets here
-            with guard.showing_life():
+        if last.zk_id + 1 not in batch.unused:  # the batch is over, or its first number is not the next yet
+            with guard.showing_life():  # the server ends the session of a silent writer
                 if not batch.unused:
                     batch.replace(self._take_batch(guard))
                 last = self._wait(guard, batch.unused[0])  # rule 2
@@ -86,7 +87,7 @@ class BatchWriter(Writer):
     def _take_batch(self, guard: BatchGuard) -> range:
         """Rule 1: take a number for each caller who is in line now. It never waits for more callers."""
         guard.before_taking(self._fill)
-        count = min(len(guard.line), _BATCH_NUMBERS)
+        count = min(len(guard.line), guard.batch.most_numbers)
         numbers = self.sequencer._take_consecutive(self.node_id, count, guard.seconds_left())
         guard.after_taking(*numbers)
         return numbers
@@ -97,5 +98,5 @@ class BatchWriter(Writer):
             entries = [following(last, self.node_id)]
             while entries[-1].zk_id + 1 in numbers:
                 entries.append(following(entries[-1], self.node_id))
-            insert(db, *entries)
+            insert(db, *entries)  # does nothing if another session has just added an entry, so look again
         return last

@@ -83,7 +83,7 @@ class Writer:
                     yield  # the user's statements
         except BaseException:
             with suppress(psycopg.Error):  # if this fails, too, a waiting writer fills the number
-                insert(guard.db, entry)  # rule 4: the next transaction waits for this entry
+                insert(guard.db, entry)  # rule 4: the next transaction waits for this entry, unless it exists
             raise
 
     def _fill(self, guard: Guard, last: Row) -> None:

@@ -15,6 +15,9 @@ from .primaries import Primaries
 from .session import Session
 from .timers import heartbeat
 
+#: The limit of a batch's numbers stays in this range.
+FEWEST_NUMBERS, MOST_NUMBERS = 8, 64
+
 #: Few transactions are quicker. A caller sleeps for this long per entry that must arrive before it needs to look again.
 LEAST_ENTRY_SECONDS = 0.002
 LONGEST_SLEEP_SECONDS = 0.03
@@ -25,6 +28,7 @@ class Batch:
 
     def __init__(self) -> None:
         self.numbers = range(0)
+        self.most_numbers = MOST_NUMBERS  # of the next batch
         self._used = 0
         self.began: float | None = None  # when the first number was used
         self.awaited = 0  # the entry of another writer for which a caller has last waited
@@ -44,6 +48,7 @@ class Batch:
 
     def replace(self, numbers: range) -> None:
         self._used, self.began, self.numbers = 0, None, numbers
+        self.most_numbers = min(2 * self.most_numbers, MOST_NUMBERS)
 
     def use_up_to(self, number: int) -> None:
         self._used = max(self._used, number + 1 - self.numbers.start)
@@ -52,7 +57,9 @@ class Batch:
         if number >= self.awaited:
             self.awaited = 0
 
-    def use_all(self) -> None:
+    def cut_short(self) -> None:
+        """Give up the unused numbers. The next batch takes fewer, because each costs a node and an entry."""
+        self.most_numbers = max(len(self.used), FEWEST_NUMBERS)
         self._used = len(self.numbers)
 
 

@@ -120,6 +120,11 @@ def test_a_batch_of_slow_transactions_lets_another_region_in(db, writer):
     assert others[0].result() < second.result()
 
 
+def test_the_batch_after_one_that_was_cut_short_is_smaller(writer):
+    done = one_batch(replace(writer, patience=0.5), [lambda _: time.sleep(0.6)] + [partial(one, LOCKED)] * 12)
+    assert len(done[1].result()) == 8
+
+
 def test_a_batch_that_waits_for_a_slow_transaction_is_not_taken_for_frozen(db, writer):
     waiting = replace(writer, patience=0.1, idle_timeout=2)
     with ThreadPoolExecutor() as pool, db.writer(EU, **PATIENT).transaction():

@@ -11,7 +11,6 @@ import zlib
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-import httpx
 import psycopg
 import pytest
 import sqlalchemy
@@ -30,7 +29,7 @@ from tests.helpers.waiting import until
 pytestmark = pytest.mark.slow
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
-FASTAPI, SQLALCHEMY, _, _, KEYS = re.findall(
+_, SQLALCHEMY, _, _, KEYS = re.findall(
     r"^```\w+\n(.*?)^```", (ROOT / "docs/core/services.md").read_text(), re.MULTILINE | re.DOTALL
 )
 MANUAL = {"connection_retry": {"max_tries": -1, "max_delay": 1}}
@@ -200,19 +199,6 @@ def test_a_second_task_of_one_event_loop_is_refused_and_threads_work(db, writer_
 
     assert "asyncio.to_thread" in str(asyncio.run(main()))
     assert homes(db, home) == [home] * 2
-
-
-def test_the_recipe_for_fastapi_serves_more_requests_at_once_than_it_has_threads(db):
-    code = FASTAPI.replace("from order import", "from pghc.core import")
-    app = recipe(code, sequencer=db.writer(US).sequencer, connect=db.connect)["app"]
-
-    async def main():
-        client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
-        async with app.router.lifespan_context(app), client:
-            return await asyncio.gather(*(client.post(f"/tickets/{-number}") for number in range(60)))
-
-    assert [answer.status_code for answer in asyncio.run(main())] == [200] * 60
-    assert len(homes(db, "fastapi")) == 60
 
 
 class Base(orm.DeclarativeBase):

@@ -8,10 +8,12 @@ import subprocess
 import sys
 import time
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
 import pytest
+from fastapi.testclient import TestClient
 from kazoo.client import TransactionRequest
 from kazoo.exceptions import ConnectionLoss
 from psycopg_pool import ConnectionPool
@@ -56,6 +58,22 @@ def test_a_copy_of_the_core_runs_the_example_on_servers_that_the_lab_has_not_sta
     done = subprocess.run(example, **options, timeout=200, check=False)
     assert done.stdout == servers.blocks["text"], done.stderr
     assert operator.run(EU, "select balance from account") == [(20 + 80,)], done.stderr
+
+
+def test_the_recipe_for_fastapi_serves_more_requests_at_once_than_it_has_threads(servers, operator, monkeypatch):
+    code = re.search(r"(?s)```python\n(.*?)```", (ROOT / "docs/core/services.md").read_text())[1]
+    code = code.replace("from order import", "from pghc.core import").replace("2181", servers.ports["2181"])
+    exec(code, names := {"connect": operator.connect})  # noqa: S102 (the manual's own text)
+    monkeypatch.setenv("NODE_ID", US)
+    ticket_0_breaks_the_connection = "check (id > 0 or pg_terminate_backend(pg_backend_pid()))"
+    ddl = f"create table ticket (id int primary key {ticket_0_breaks_the_connection}, home text)"
+    change_schema(operator.primaries, ddl)
+    with TestClient(names["app"]) as client, ThreadPoolExecutor(61) as pool:
+        answers = list(pool.map(client.post, [f"/tickets/{number}" for number in range(61)]))
+    sold = everywhere(operator, "select count(*) from ticket")
+    change_schema(operator.primaries, "drop table ticket")
+    assert [answer.status_code for answer in answers] == [503] + [200] * 60
+    assert sold == [(60,)]
 
 
 WITHOUT_PACKAGE_DATA = """
