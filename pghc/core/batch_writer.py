@@ -21,6 +21,7 @@ from dataclasses import dataclass, field
 from typing import Self
 
 from ._guards.batch import Batch, BatchGuard
+from ._guards.baton import Arguments
 from ._guards.turns import Turns
 from .chain import Row, following
 from .connections import Connection, insert, last_entry
@@ -41,8 +42,10 @@ class BatchWriter(Writer):
     def __post_init__(self) -> None:
         super().__post_init__()
         # When the last caller leaves the line, it gives up the numbers that are left
-        turns = Turns(self.sequencer, self.node_id, self.connect, self._limits(), self.local, give_up=self._fill_own)
-        object.__setattr__(self, "_turns", turns)  # the class is frozen
+        shared = Arguments(
+            self.sequencer, self.node_id, self.connect, self._limits(), self.local, give_up=self._fill_own
+        )
+        object.__setattr__(self, "_turns", Turns(shared))  # the class is frozen
 
     @contextmanager
     def transaction(self, connection: Connection | None = None) -> Iterator[Connection]:

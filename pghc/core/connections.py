@@ -1,5 +1,6 @@
 """Installs the chain, opens connections that end at a deadline, and runs the queries on the chain."""
 
+import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -85,10 +86,13 @@ def _opened(connect: Connect, node_id: str, given: Connection | None) -> Iterato
         if pool and given is None:
             pool.putconn(db)
         raise
+    process = os.getpid()
     try:
         yield db
     finally:
-        if pool:
+        if os.getpid() != process:
+            pass  # a forked child has dropped its writer, and the parent still uses the connection
+        elif pool:
             db.pgconn.finish()  # close() could hand the writer's settings and locks to the pool's next user
             pool.putconn(db)  # the pool opens another
         else:

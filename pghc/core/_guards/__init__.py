@@ -14,7 +14,8 @@
 Only ``batch_writer.py`` needs these:
 
 ================  ======================================================================================
-``turns``         passes the connection and the numbers from caller to caller
+``turns``         gives each caller its turn, and closes the writer
+``baton``         the connection and the numbers, which pass from caller to caller
 ``batch``         which numbers are used, and the guard of one turn
 ``line``          who is next, also under overload
 ``session``       keeps the blocks apart that share one connection

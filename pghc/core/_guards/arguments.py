@@ -45,6 +45,10 @@ class Limits(NamedTuple):
         return min(TAKE_SECONDS, self.timeout / 3)
 
     @property
+    def reset_time(self) -> float:
+        return min(self.silence, self.timeout / 3)
+
+    @property
     def batch_time(self) -> float:
         return min(self.patience, self.timeout * BATCH_SHARE_OF_TIMEOUT)
 

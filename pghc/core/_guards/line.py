@@ -10,6 +10,8 @@ from collections.abc import Callable
 
 #: A caller is late once it has waited for this share of its timeout.
 LATE_SHARE_OF_TIMEOUT = 1 / 2
+#: A caller loses its turn this long after its timeout. The waiting ones look for that at this interval.
+OVERDUE_SECONDS = 1.0
 
 
 class Place:
@@ -21,42 +23,69 @@ class Place:
 
 
 class Line:
-    """Gives the turn to one place at a time. ``next_turn_is_long`` tells whether it must wait for other regions."""
+    """Gives the turn to one place at a time, its ``holder``.
 
-    def __init__(self, timeout: float, next_turn_is_long: Callable[[], bool]) -> None:
-        self._late_seconds = timeout * LATE_SHARE_OF_TIMEOUT
+    ``next_turn_is_long`` tells whether the next caller must wait for other regions. ``on_overdue`` is called before the
+    turn is taken from a caller who has not left in time.
+    """
+
+    def __init__(self, timeout: float, next_turn_is_long: Callable[[], bool], on_overdue: Callable[[], None]) -> None:
+        self.holder: Place | None = None
+        self.lock = threading.RLock()
+        self._timeout = timeout
         self._next_turn_is_long = next_turn_is_long
-        self._places: list[Place] = []  # also the one that has the turn
-        self._changed = threading.Condition()
+        self._on_overdue = on_overdue
+        self._places: list[Place] = []  # also the holder
+        self._changed = threading.Condition(self.lock)
 
     def __len__(self) -> int:
         return len(self._places)
 
     def join(self, place: Place) -> None:
-        with self._changed:
-            if not self._places:
-                place.turn.set()
+        with self.lock:
             self._places.append(place)
+            self._give_turn()
+
+    def wait_for_turn(self, place: Place, seconds: float) -> None:
+        """Return once ``place`` is the holder, or has been in line for so long."""
+        while (left := place.came + seconds - time.monotonic()) > 0:
+            if place.turn.wait(min(left, OVERDUE_SECONDS)):
+                return
+            with self.lock:
+                self._give_turn()
 
     def leave(self, place: Place, if_last: Place | None = None) -> None:
         """Remove ``place`` if it is in line, and pass its turn on. If it was the last one, ``if_last`` joins."""
-        with self._changed:
+        with self.lock:
             if place not in self._places:
                 return
-            self._places.remove(place)
+            self._remove(place)
             if not self._places and if_last:
                 self._places.append(if_last)
-            if self._places and place.turn.is_set():
-                self._choose_next().turn.set()
-            self._changed.notify_all()
+            self._give_turn()
 
     def wait_until_empty(self, timeout: float) -> None:
-        with self._changed:
+        with self.lock:
             self._changed.wait_for(lambda: not self._places, timeout)
+
+    def _remove(self, place: Place) -> None:
+        if self.holder is place:
+            self.holder = None
+        self._places.remove(place)
+        self._changed.notify_all()
+
+    def _give_turn(self) -> None:
+        """Every caller does this, because the holder may hang in connect(), or Ctrl-C may have kept it from leaving."""
+        if self.holder and time.monotonic() > self.holder.came + self._timeout + OVERDUE_SECONDS:
+            self._on_overdue()
+            self._remove(self.holder)
+        if self._places:
+            self.holder = self.holder or self._choose_next()
+            self.holder.turn.set()
 
     def _choose_next(self) -> Place:
         oldest, newest = self._places[0], self._places[-1]
-        late_before = time.monotonic() - self._late_seconds
+        late_before = time.monotonic() - self._timeout * LATE_SHARE_OF_TIMEOUT
         if oldest.came < late_before and self._next_turn_is_long():
             return newest  # all depend on it, and it has the most time
         for place in self._places:

@@ -1,9 +1,9 @@
 """The one connection of a `BatchWriter`. Each block gets it as ``connect`` has made it, and cannot keep it."""
 
 import copy
+import select
 import selectors
 import socket
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
@@ -30,9 +30,6 @@ FLUSH_COUNTERS = "select pg_stat_force_next_flush()"
 
 #: The statements of PREPARE. DEALLOCATE ALL would also remove the writer's own statements, which are costly to plan.
 PREPARED = "select name, prepare_time::text from pg_prepared_statement() where from_sql"
-
-#: By default, psycopg prepares a statement once it has run it so often.
-DEFAULT_PREPARE_THRESHOLD = 5
 
 _CLOSED = PGconn.connect_start(b"=")  # libpq refuses this address before it opens anything
 _CLOSED.finish()
@@ -63,7 +60,15 @@ class Session:
         _hang_up(self._socket)
 
     def has_ended(self) -> bool:
-        """Whether the connection is closed, or the server has ended a paused transaction. Any thread may ask."""
+        """Whether the connection is closed, or the server has ended the session. Any thread may ask."""
+        if hasattr(select, "POLLRDHUP"):
+            poll = select.poll()
+            poll.register(self._socket, select.POLLRDHUP)
+            return self.db.closed or bool(poll.poll(0))
+        return self._has_last_error()
+
+    def _has_last_error(self) -> bool:
+        """For systems that cannot tell without reading whether the other end has closed a socket."""
         if not self.db.lock.acquire(blocking=False):
             return False  # a statement is in flight, and would notice
         try:
@@ -112,8 +117,7 @@ class Session:
         """
         lent = copy.copy(self.db)
         try:
-            if self._prepare_threshold == DEFAULT_PREPARE_THRESHOLD:
-                self.db.prepare_threshold = sys.maxsize  # a prepared "select *" would fail after a migration
+            self.db.prepare_threshold = None  # a prepared statement would keep its types after a migration
             yield lent
         finally:
             lent.pgconn = _CLOSED

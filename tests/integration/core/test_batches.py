@@ -1,5 +1,7 @@
 """The batches, the line and the one connection of BatchWriter. test_rules.py tests its guarantees."""
 
+import os
+import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -121,8 +123,11 @@ def test_a_batch_of_slow_transactions_lets_another_region_in(db, writer):
 
 
 def test_the_batch_after_one_that_was_cut_short_is_smaller(writer):
-    done = one_batch(replace(writer, patience=0.5), [lambda _: time.sleep(0.6)] + [partial(one, LOCKED)] * 12)
-    assert len(done[1].result()) == 8
+    def numbers_left(connection):
+        return writer.sequencer.last() - end(connection)
+
+    done = one_batch(replace(writer, patience=0.5), [lambda _: time.sleep(0.6)] + [numbers_left] * 12)
+    assert done[1].result() == 8 - 1
 
 
 def test_a_batch_that_waits_for_a_slow_transaction_is_not_taken_for_frozen(db, writer):
@@ -176,7 +181,10 @@ def test_a_failure_in_a_batch_costs_only_its_own_transaction_and_number(db, writ
     assert notes(db) == ["last"]
 
 
-def test_a_block_that_pauses_beyond_its_idle_timeout_loses_its_turn_and_cannot_write_in_the_next(db, writer):
+@pytest.mark.parametrize("as_on_linux", [True, False])
+def test_a_block_that_pauses_beyond_its_idle_timeout_loses_its_turn(db, writer, monkeypatch, as_on_linux):
+    if not as_on_linux:
+        monkeypatch.delattr("select.POLLRDHUP", raising=False)
     overtaken, tried = threading.Event(), threading.Event()
 
     def pause(connection):
@@ -204,6 +212,28 @@ def test_a_block_that_never_returns_loses_its_turn_at_its_deadline_and_a_later_c
         time.sleep(3)
         pool.submit(run, hasty, "insert into note values ('later')").result()
     assert notes(db) == ["later"]
+
+
+def test_a_caller_that_ctrl_c_has_kept_from_leaving_holds_the_line_only_until_its_timeout(writer, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(writer._turns._line, "leave", lambda place, **_: interrupt(place))
+        with pytest.raises(KeyboardInterrupt):
+            run(writer, "select 1")
+    writer._turns._line.holder.came -= writer.timeout
+    assert run(writer, "select 1") == 1
+
+
+def test_a_connect_that_hangs_beyond_the_timeout_does_not_hold_the_line(db, writer):
+    def connect(name):
+        if threading.current_thread() is first:
+            hanging._turns._line.holder.came -= hanging.timeout
+            with ThreadPoolExecutor() as pool:
+                pool.submit(run, hanging, "insert into note values ('second')").result()
+        return db.connect(name)
+
+    first, hanging = threading.current_thread(), replace(writer, connect=connect)
+    run(hanging, "insert into note select 'after the ' || says from note")
+    assert notes(db) == ["after the second", "second"]
 
 
 @contextmanager
@@ -351,20 +381,27 @@ def test_a_cursor_of_an_earlier_block_cannot_write_in_a_later_one(db, writer):
     assert notes(db) == ["later"]
 
 
-def test_a_frequent_query_still_works_after_its_table_has_gained_a_column(db, writer, stack):
-    def count_columns(connection):
-        return len(connection.execute("select * from cart").description)
+def test_a_statement_does_not_keep_the_types_that_its_table_had_in_an_earlier_block(writer):
+    def store_as(kind, connection):
+        connection.execute(f"create temporary table address (zip {kind})")
+        connection.cursor().executemany("insert into address values (%s)", [["01234"]])
+        return one("table address", connection)
 
-    one_batch(writer, [count_columns] * 8)
-    db[US].execute("alter table cart add more int")
-    stack.callback(db[US].execute, "alter table cart drop more")
-    with writer.transaction() as connection:
-        assert count_columns(connection) == 2
+    done = one_batch(writer, [partial(store_as, "int"), partial(store_as, "text")])
+    assert [each.result() for each in done] == [1234, "01234"]
 
 
 def test_a_connection_that_has_broken_in_a_pause_is_replaced_without_an_error(db, writer):
     db[US].execute("select pg_terminate_backend(%s, 60000)", [run(writer, "select pg_backend_pid()")])
     assert run(writer, "select 1") == 1
+
+
+def test_a_connection_that_has_fallen_silent_in_a_pause_is_replaced_without_an_error(writer, stack):
+    writer = replace(writer, patience=0.5, idle_timeout=2)
+    server_process = run(writer, "select pg_backend_pid()")
+    os.kill(server_process, signal.SIGSTOP)
+    stack.callback(os.kill, server_process, signal.SIGCONT)
+    assert run(writer, "select pg_backend_pid()") != server_process
 
 
 def test_a_connection_in_a_pause_has_no_time_limit_and_does_not_listen(writer, connections):

@@ -1,0 +1,104 @@
+"""The connection and the numbers of a `BatchWriter`, which each caller takes over for its turn."""
+
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import closing, contextmanager, suppress
+from typing import NamedTuple
+
+import psycopg
+
+from ..checks import _Numbers
+from ..connections import Connect, Connection
+from ..errors import OrderError
+from .arguments import Limits
+from .batch import Batch, BatchGuard
+from .line import Line
+from .outcome import Outcome
+from .primaries import Primaries
+from .session import Session
+from .timers import Watchdog
+
+
+class Arguments(NamedTuple):
+    """The arguments of a writer. ``give_up(db, numbers)`` fills the numbers that are left when its line is empty."""
+
+    sequencer: _Numbers
+    node_id: str
+    connect: Connect
+    limits: Limits
+    local: Collection[str] | None
+    give_up: Callable[[Connection, range], object]
+
+
+class Baton:
+    """A batch and a session. Only the caller who has the turn uses them."""
+
+    def __init__(self, writer: Arguments, line: Line) -> None:
+        self.batch = Batch()
+        self.is_abandoned = False  # the line has continued with another baton
+        self._writer = writer
+        self._line = line
+        self._session: Session | None = None  # None during a turn, so that a stuck block can keep its own
+        self._watchdog = Watchdog()
+
+    @contextmanager
+    def turn(self, deadline: float, outcome: Outcome, leave: Callable[[], None]) -> Iterator[BatchGuard]:
+        """A guard on the kept connection, or on a new one. ``leave`` passes the turn on if the block is stuck."""
+
+        def leave_for_a_stuck_block() -> None:
+            if outcome.number is not None:  # the user's code may never return, and does not use the batch
+                leave()
+
+        sequencer, node_id, connect, limits, local, _ = self._writer
+        self._reset_session(deadline, limits.silence)
+        if time.monotonic() >= deadline:
+            raise TimeoutError("the primary did not answer in time")
+        kept, self._session = self._session, None
+        session = kept or Session(connect, node_id)
+        try:
+            primaries = Primaries(session.db, node_id, connect, sequencer, deadline)
+            guard = BatchGuard(primaries, limits, local, outcome, session=session, batch=self.batch, line=self._line)
+            watching = self._watchdog.watching(session, deadline, leave_for_a_stuck_block)
+            with watching, outcome.watching(session.db), closing(guard):
+                if not kept:
+                    guard.check()
+                    session.begin(self.batch.unused, limits.silence)
+                yield guard
+        finally:
+            self._keep_or_close(session)
+
+    def must_connect_to_tidy(self) -> bool:
+        return self._session is None and self.batch.is_running()
+
+    def tidy(self, deadline: float) -> None:
+        """Give up the unused numbers and their locks. If that fails, the other writers fill them as a dead one's."""
+        try:
+            if self.batch.is_running() or (self.batch.unused and self._session):
+                outcome = Outcome(self._writer.node_id)
+                with suppress(OrderError, OSError, psycopg.Error), self.turn(deadline, outcome, lambda: None) as guard:
+                    self._writer.give_up(guard.db, self.batch.numbers)
+        finally:
+            self.batch.replace(range(0))
+            self._reset_session(deadline, silence=None)  # the pause may be of any length
+
+    def close(self) -> None:
+        session, self._session = self._session, None
+        if session:
+            session.close()
+
+    def _reset_session(self, deadline: float, silence: float | None) -> None:
+        """Reset the kept session, or close it. A network may have dropped it silently, so it gets little time."""
+        session, self._session = self._session, None
+        if session is None:
+            return
+        try:
+            with self._watchdog.watching(session, min(deadline, time.monotonic() + self._writer.limits.reset_time)):
+                session.reset(self.batch.unused, silence)
+        finally:
+            self._keep_or_close(session)
+
+    def _keep_or_close(self, session: Session) -> None:
+        if session.is_reusable and session.is_idle() and not self.is_abandoned:
+            self._session = session
+        else:
+            session.close()
