@@ -50,9 +50,10 @@ class Baton:
                 leave()
 
         sequencer, node_id, connect, limits, local, _ = self._writer
-        self._reset_session(deadline, limits.silence)
-        if time.monotonic() >= deadline:
-            raise TimeoutError("the primary did not answer in time")
+        if self._session:
+            self._reset_session(deadline, limits.silence)
+            if time.monotonic() >= deadline:  # a new connection would add its connect_timeout
+                raise TimeoutError("the primary did not answer in time")
         kept, self._session = self._session, None
         session = kept or Session(connect, node_id)
         try:

@@ -1,0 +1,216 @@
+"""The turns of a BatchWriter, in the races and faults that real servers seldom show on demand."""
+
+import threading
+import time
+from contextlib import ExitStack
+from unittest.mock import Mock
+
+import psycopg
+import pytest
+
+from pghc.core import NotCommitted, Sequencer, SetupError
+from pghc.core._guards import timers
+from pghc.core._guards.arguments import Limits
+from pghc.core._guards.batch import Batch, BatchGuard
+from pghc.core._guards.baton import Arguments
+from pghc.core._guards.line import Place
+from pghc.core._guards.turns import Turns
+from pghc.core.chain import START
+
+US = "us-east"
+
+
+def living_session():
+    return Mock(db=Mock(closed=False), has_ended=lambda: False)
+
+
+@pytest.fixture
+def open_session(monkeypatch):
+    monkeypatch.setattr("pghc.core._guards.baton.Session", opener := Mock(return_value=living_session()))
+    monkeypatch.setattr(BatchGuard, "check", Mock())
+    monkeypatch.setattr("pghc.core._guards.line.OVERDUE_SECONDS", 60)  # a stall of the machine must not end a turn
+    return opener
+
+
+@pytest.fixture
+def session(open_session):
+    return open_session.return_value
+
+
+def new_turns(timeout=60, give_up=None):
+    return Turns(Arguments(Mock(), US, Mock(), Limits(timeout, 1, 5, 0.25), [], give_up or Mock()))
+
+
+def take_a_turn(turns):
+    with turns.wait_in_line():
+        pass
+
+
+def use_one_of_three(batch):
+    batch.replace(range(1, 4))
+    batch.use_up_to(1)
+
+
+def freeze(session):
+    """The primary does not answer a reset. Returns an event that is set when the writer hangs up."""
+
+    def reset(*_, **__):
+        hung_up.wait(20)
+        session.is_reusable = False
+
+    hung_up = threading.Event()
+    session.reset, session.hang_up = reset, hung_up.set
+    return hung_up
+
+
+# Numbers
+
+
+def test_the_time_of_each_batch_runs_from_its_first_transaction():
+    use_one_of_three(batch := Batch())
+    batch.replace(range(7, 10))
+    batch.use_up_to(6)
+    assert batch.began is None
+    batch.use_up_to(7)
+    began = batch.began
+    batch.use_up_to(8)
+    assert batch.began == began
+
+
+def test_a_batch_that_still_waits_for_earlier_entries_keeps_all_its_numbers():
+    batch = Batch()
+    batch.replace(range(7, 10))
+    batch.use_up_to(5)
+    assert batch.unused == range(7, 10)
+
+
+def test_a_caller_whose_time_is_nearly_over_takes_no_numbers_for_the_others(session, monkeypatch):
+    monkeypatch.setattr("pghc.core._guards.guard.Guard.before_taking", Mock())
+    with new_turns().wait_in_line() as guard:
+        guard.seconds_left = lambda: 0.5
+        guard.before_taking(Mock())  # alone, it may try
+        guard.line.join(Place())
+        with pytest.raises(TimeoutError, match="too little time"):
+            guard.before_taking(Mock())
+
+
+def test_a_sequencer_without_zookeeper_gives_batches_of_one_number():
+    class Elsewhere(Sequencer):
+        def __init__(self):
+            self.take = Mock(return_value=7)
+
+    assert Elsewhere()._take_consecutive(US, 3, 10) == range(7, 8)
+
+
+# The line
+
+
+def test_a_caller_who_gets_no_turn_is_told_for_which_entry_the_line_waits(session):
+    turns = new_turns(timeout=0.01)
+    turns._line.join(Place())
+    turns._baton.batch.awaited = 7
+    with pytest.raises(NotCommitted, match="waits for entry 7"):
+        take_a_turn(turns)
+
+
+def test_a_caller_has_little_patience_with_an_entry_for_which_the_line_has_waited_long(session, monkeypatch):
+    monkeypatch.setattr("pghc.core._guards.guard.Guard.waits_in_vain", wait := Mock())
+    turns = new_turns(timeout=80)
+    with turns.wait_in_line() as first:
+        first.waits_in_vain(START, patience=100)
+        first.batch.awaited_since -= 41
+    with turns.wait_in_line() as second:
+        second.waits_in_vain(START, patience=100)
+    assert [call.args for call in wait.mock_calls] == [(START, 100), (START, turns._limits.patience_when_old)]
+
+
+def test_a_caller_who_times_out_before_its_block_keeps_the_turn_while_it_may_change_the_batch(session):
+    hung_up = freeze(session)
+    with new_turns(timeout=0.01).wait_in_line() as guard:
+        guard.line.join(waiting := Place())
+        assert hung_up.wait(20)
+        assert not waiting.turn.wait(0.1)
+    assert waiting.turn.is_set()
+
+
+def test_a_forked_child_neither_uses_nor_closes_the_connection_of_its_parent(session, monkeypatch):
+    take_a_turn(turns := new_turns())
+    session.reset_mock()
+    monkeypatch.setattr("pghc.core._guards.turns.os", Mock(getpid=lambda: -1))
+    with pytest.raises(SetupError, match="after the fork"):
+        take_a_turn(turns)
+    turns.close()
+    assert not session.mock_calls
+
+
+def test_a_caller_whose_time_a_frozen_primary_has_used_up_does_not_connect_again(session, open_session):
+    take_a_turn(turns := new_turns())
+    freeze(session)
+    with pytest.raises(TimeoutError, match="did not answer"), turns._baton.turn(time.monotonic(), Mock(), Mock()):
+        pass
+    open_session.assert_called_once()
+
+
+# After the last turn
+
+
+@pytest.mark.parametrize("error", [psycopg.OperationalError, TimeoutError, SetupError])
+def test_a_failure_to_fill_the_numbers_left_over_abandons_them_and_does_not_fail_the_last_caller(session, error):
+    with new_turns(give_up=(give_up := Mock(side_effect=error))).wait_in_line() as guard:
+        use_one_of_three(guard.batch)
+    give_up.assert_called_once()
+    assert not guard.batch.unused
+
+
+def test_the_last_caller_does_not_wait_for_a_new_connection_to_fill_the_numbers_left_over(session):
+    fillers = []
+    turns = new_turns(give_up=lambda *_: fillers.append(threading.current_thread()))
+    with turns.wait_in_line() as guard:
+        use_one_of_three(guard.batch)
+        session.is_reusable = False
+    turns.close()
+    [filler] = fillers
+    assert filler is not threading.current_thread()
+
+
+def test_a_primary_that_freezes_after_the_commit_does_not_hold_the_last_caller(session):
+    with new_turns(timeout=0.1).wait_in_line():
+        hung_up = freeze(session)
+    assert hung_up.is_set()
+
+
+# Timers
+
+
+def test_the_watchdog_leaves_the_session_alone_after_the_turn(session):
+    with timers.Watchdog().watching(session, time.monotonic() + 60):
+        pass
+    session.has_ended = lambda: True
+    time.sleep(3 * timers.WATCH_SECONDS)
+    session.hang_up.assert_not_called()
+
+
+def test_a_stuck_caller_who_returns_does_not_end_the_watch_of_the_next_turn(session):
+    watchdog, overtaken, ended = timers.Watchdog(), threading.Event(), threading.Event()
+    with ExitStack() as next_turn:
+        with watchdog.watching(living_session(), 0, overtaken.set):
+            assert overtaken.wait(20)
+            next_turn.enter_context(watchdog.watching(session, time.monotonic() + 60, ended.set))
+        session.has_ended = lambda: True
+        assert ended.wait(20)
+
+
+def test_no_heartbeat_runs_once_the_wait_is_over(monkeypatch):
+    def slow_beat(*_, **__):
+        sent.set()
+        time.sleep(0.05)
+        events.append("beat")
+
+    sent, events = threading.Event(), []
+    monkeypatch.setattr(timers, "HEARTBEAT_SECONDS", 0.001)
+    monkeypatch.setattr(timers, "query", slow_beat)
+    with timers.heartbeat(Mock()):
+        assert sent.wait(20)
+    events.append("over")
+    time.sleep(0.15)
+    assert events[-1] == "over"
