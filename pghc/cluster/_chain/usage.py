@@ -67,6 +67,8 @@ def _untouched_chain(view: View) -> int | None:
 def wait_for_transactions(node: str, connection: psycopg.Connection) -> None:
     """Wait until the transactions that use the chain on ``node`` now have ended. Raises `_locks.Blocked`."""
     holders = set(connection.execute(_HOLDERS))
+    if not holders:
+        return
     for _ in polls(LOCK_SECONDS, 0.05):
         holders &= set(connection.execute(_HOLDERS))
         if not holders:
