@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from importlib import import_module
 from typing import NoReturn
@@ -20,6 +21,7 @@ def main() -> NoReturn:
     try:
         with interrupts.held():  # an exception amid an import may become another one
             from pghc.cli import commands
+        gc.freeze()  # the modules stay until the end, so no garbage collection needs to scan them
         commands.main()
     except KeyboardInterrupt:  # before a command starts its work, or after it
         sys.stderr.write(f"{interrupts.farewell()}\n")
