@@ -28,6 +28,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+import typer
 from IPython.core.inputtransformer2 import TransformerManager
 
 # Python
@@ -205,8 +206,6 @@ def used(tree: Path) -> list[str]:
 
 def options() -> dict[str, list[str]]:
     """Of each command its options, as one could write them: with a value where one is needed."""
-    import typer
-
     from pghc.cli import commands
 
     found: dict[str, list[str]] = {}
@@ -364,6 +363,7 @@ def text(found: dict[str, Any]) -> str:
 
 
 if __name__ == "__main__":
+    typer.main.get_command = cache(typer.main.get_command)  # typer would build all commands again for each call
     where = Path(sys.argv[1])
     if sys.argv[2] == "keeps":
         answer = keeps(where, json.loads(Path(sys.argv[3]).read_text()))

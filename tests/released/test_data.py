@@ -16,6 +16,7 @@ import pytest
 from pghc.cluster.local.embedded import Embedded
 from pghc.verify.audit import audit_regions
 from tests.helpers import ROOT
+from tests.helpers.commands import output_of
 from tests.helpers.release import environment, examples, older_releases_are_exhaustive, pghc
 from tests.helpers.waiting import until
 
@@ -40,14 +41,14 @@ def old(released: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[di
             assert said, "the released code failed, see its traceback"
             made = json.loads(said)
             retry = ["append", "--region", "us-east", "--request-id", made["request"], "--json"]
-            made["retried"] = json.loads(pghc(ROOT, directory / "cluster", *retry))
-            made["fault"] = pghc(ROOT, directory / "cluster", "fault", "cut", "us-east", "eu-west", "--seconds", "0.1")
-            pghc(ROOT, directory / "cluster", "down")
-            pghc(ROOT, directory / "cluster", "status", code=2)
+            made["retried"] = json.loads(output_of(directory / "cluster", *retry))
+            made["fault"] = output_of(directory / "cluster", "fault", "cut", "us-east", "eu-west", "--seconds", "0.1")
+            output_of(directory / "cluster", "down")
+            output_of(directory / "cluster", "status", code=2)
         finally:
             maker.communicate(timeout=60)
     yield {**made, "directory": directory}
-    pghc(ROOT, directory / "cluster", "down", "--purge")
+    output_of(directory / "cluster", "down", "--purge")
 
 
 @pytest.fixture(scope="module")
@@ -69,13 +70,13 @@ def test_a_cluster_keeps_its_chain_and_goes_on(old: dict[str, Any], opened: Embe
     until("every server answers", lambda: opened.status().healthy)
     assert opened.view("eu-west").primary() != "eu-west-primary"  # the released code promoted another
     retry = ["append", "--region", "us-east", "--request-id", old["request"], "--json"]
-    assert [*json.loads(pghc(ROOT, opened.directory, *retry)).values()] == old["last"]
+    assert [*json.loads(output_of(opened.directory, *retry)).values()] == old["last"]
     for number, region in enumerate(opened.topology.names, count + 1):
-        assert json.loads(pghc(ROOT, opened.directory, "append", "--region", region, "--json"))["zk_id"] == number
+        assert json.loads(output_of(opened.directory, "append", "--region", region, "--json"))["zk_id"] == number
     verdict, each = audit_regions({name: opened.view(name) for name in opened.topology.names}, None)
     assert verdict.valid, verdict
     assert {part.checked["entries"] for part in each.values()} == {count + 3}
-    rows = pghc(ROOT, opened.directory, "tail", "--last", str(count + 3), "--json").splitlines()
+    rows = output_of(opened.directory, "tail", "--last", str(count + 3), "--json").splitlines()
     assert [[*json.loads(row).values()] for row in rows[:count]] == old["chain"]
 
 
@@ -96,7 +97,7 @@ def test_a_writer_of_ones_own_still_works(released: Path, opened: Embedded, tmp_
 
 
 def test_histories_get_the_same_verdict(old: dict[str, Any], released: Path) -> None:
-    said = json.loads(pghc(ROOT, released, "check", str(old["directory"] / "history.jsonl.gz"), "--json"))
+    said = json.loads(output_of(released, "check", str(old["directory"] / "history.jsonl.gz"), "--json"))
     assert said["valid"] is old["verdict"]["valid"] is True
     assert said["checked"] == old["verdict"]["checked"]
 
@@ -146,15 +147,15 @@ FAULTS = (
 @pytest.mark.exhaustive("each run has these faults on a new cluster")
 def test_commands_break_and_heal_a_cluster_and_nothing_acknowledged_is_lost(opened: Embedded) -> None:
     for fault in FAULTS:
-        assert "healed" in pghc(ROOT, opened.directory, "fault", *fault.split(), "--seconds", "0.1")
-    pghc(ROOT, opened.directory, "run", "--clients", "1", "--seconds", "0.5")  # a chain that `append` may add to
-    entry = json.loads(pghc(ROOT, opened.directory, "append", "--region", "us-east", "--json"))
-    pghc(ROOT, opened.directory, "fault", "lose", opened.view("us-east").primary())
-    pghc(ROOT, opened.directory, "promote", "us-east")
-    pghc(ROOT, opened.directory, "up")
-    pghc(ROOT, opened.directory, "fault", "lose", "ap-south")
-    pghc(ROOT, opened.directory, "rebuild", "ap-south")
-    pghc(ROOT, opened.directory, "status")
+        assert "healed" in output_of(opened.directory, "fault", *fault.split(), "--seconds", "0.1")
+    output_of(opened.directory, "run", "--clients", "1", "--seconds", "0.5")  # a chain that `append` may add to
+    entry = json.loads(output_of(opened.directory, "append", "--region", "us-east", "--json"))
+    output_of(opened.directory, "fault", "lose", opened.view("us-east").primary())
+    output_of(opened.directory, "promote", "us-east")
+    output_of(opened.directory, "up")
+    output_of(opened.directory, "fault", "lose", "ap-south")
+    output_of(opened.directory, "rebuild", "ap-south")
+    output_of(opened.directory, "status")
     for region in opened.topology.names:
-        last = pghc(ROOT, opened.directory, "tail", "--last", "1", "--region", region, "--json")
+        last = output_of(opened.directory, "tail", "--last", "1", "--region", region, "--json")
         assert json.loads(last) == entry

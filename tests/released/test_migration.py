@@ -16,8 +16,8 @@ from pghc.chain import extend
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import ClusterError
 from pghc.verify.audit import audit_regions
-from tests.helpers import ROOT
-from tests.helpers.release import environment, pghc, unpack
+from tests.helpers.commands import output_of
+from tests.helpers.release import environment, unpack
 
 #: The last version whose clusters have format 1.
 OLDER = "339f74f"
@@ -49,19 +49,19 @@ def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Pat
     try:
         backend.up()
         views = {name: backend.view(name) for name in backend.topology.names}
-        rows = [json.loads(line) for line in pghc(ROOT, directory, "tail", "-n", "1000000", "--json").splitlines()]
+        rows = [json.loads(line) for line in output_of(directory, "tail", "-n", "1000000", "--json").splitlines()]
         assert [[*row.values()] for row in rows] == longest
         told = "\n".join(backend.news)
         assert f"{len(longest)} entries" in told
         assert all(f"{name}: {count} entries" in told for name, count in lost.items() if count)
         assert len((directory / "format-1/left-out.tsv").read_text().splitlines()) == sum(lost.values())
 
-        again = json.loads(pghc(ROOT, directory, "append", "--request-id", made["request"], "--json"))
+        again = json.loads(output_of(directory, "append", "--request-id", made["request"], "--json"))
         assert [*again.values()] == made["first"]
-        assert json.loads(pghc(ROOT, directory, "append", "--json"))["zk_id"] == len(longest) + 1
+        assert json.loads(output_of(directory, "append", "--json"))["zk_id"] == len(longest) + 1
         verdict, _ = audit_regions(views, None)
         assert verdict.valid, verdict
-        pghc(ROOT, directory, "down", "--purge")
+        output_of(directory, "down", "--purge")
         assert (older_data(directory) / "us-east-primary/PG_VERSION").exists()  # until the user deletes it
     finally:
         backend.down(purge=True)

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+from functools import partial
 
 import psycopg
 import pytest
@@ -17,6 +18,7 @@ from pghc.errors import BadInput
 from pghc.faults.injection import Faults
 from pghc.workload import runs
 from tests.helpers import ROOT
+from tests.helpers.commands import output_of
 from tests.helpers.waiting import until
 
 PGHC = [sys.executable, "-m", "pghc"]
@@ -24,6 +26,12 @@ PGHC = [sys.executable, "-m", "pghc"]
 
 @pytest.fixture
 def pghc(cluster, monkeypatch):
+    monkeypatch.setenv("PGHC_DIR", str(cluster.directory))
+    return partial(output_of, cluster.directory)
+
+
+@pytest.fixture
+def as_process(cluster, monkeypatch):
     monkeypatch.setenv("PGHC_DIR", str(cluster.directory))
 
     def run(*arguments, code=0, **variables):
@@ -35,11 +43,11 @@ def pghc(cluster, monkeypatch):
     return run
 
 
-def test_psql_opens_the_named_server_whatever_the_environment_says(pghc):
+def test_psql_opens_the_named_server_whatever_the_environment_says(as_process):
     who = ("--", "-XAtc", "select current_setting('cluster_name'), current_user")
-    assert pghc("psql", "eu-west", *who, PGHOSTADDR="nonsense", PGSSLMODE="require") == "eu-west-primary|pghc\n"
-    assert pghc("psql", "ap-south-replica-2", "--admin", *who) == "ap-south-replica-2|pghc_admin\n"
-    assert "us-east-replica-1" in pghc("psql", "us-east-zookeeper", code=2)
+    assert as_process("psql", "eu-west", *who, PGHOSTADDR="nonsense", PGSSLMODE="require") == "eu-west-primary|pghc\n"
+    assert as_process("psql", "ap-south-replica-2", "--admin", *who) == "ap-south-replica-2|pghc_admin\n"
+    assert "us-east-replica-1" in as_process("psql", "us-east-zookeeper", code=2)
 
 
 def test_a_shell_gets_the_same_variables_as_a_program(pghc):
@@ -94,10 +102,10 @@ def test_ctrl_c_heals_random_faults(pghc, cluster):
     assert all(each.state == "open" for each in cluster.links())
 
 
-def test_the_manuals_own_writer_keeps_the_chain_valid(pghc, tmp_path):
+def test_the_manuals_own_writer_keeps_the_chain_valid(as_process, tmp_path):
     page = (ROOT / "docs/lab/writers.md").read_text()
     (tmp_path / "mine.py").write_text(re.search(r"```python\n(.*?)```", page, re.DOTALL)[1])
-    said = pghc("run", "--writer", "mine:MyWriter", "--seconds", "2", "--json", PYTHONPATH=str(tmp_path))
+    said = as_process("run", "--writer", "mine:MyWriter", "--seconds", "2", "--json", PYTHONPATH=str(tmp_path))
     assert json.loads(said)["verdict"]["valid"]
 
 

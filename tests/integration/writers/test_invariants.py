@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import struct
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -37,6 +35,7 @@ from pghc.workload import chains, runs
 from pghc.writers import open_writer
 from tests.helpers.appending import check_nothing_lost, held
 from tests.helpers.clusters import leader
+from tests.helpers.commands import output_of
 
 pytestmark = pytest.mark.make_test
 
@@ -519,8 +518,7 @@ def test_8_an_append_survives_the_loss_of_its_primary_with_the_disk(cluster: Emb
     with open_writer("causal", views["us-east"]) as writer:
         rows = [writer.append(new_id(), 60) for _ in range(3)]
     for command in ("fault lose us-east-primary", "promote us-east", "rebuild us-east-primary"):
-        words = [sys.executable, "-m", "pghc", *command.split(), "--dir", cluster.directory]
-        subprocess.run(words, check=True, timeout=180)
+        output_of(cluster.directory, *command.split())
     assert cluster.view("us-east").primary() != "us-east-primary"
     assert not cluster.lacking()
     check_nothing_lost(cluster, rows)
