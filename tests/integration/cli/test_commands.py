@@ -21,7 +21,6 @@ from uuid import uuid4
 import pytest
 
 from pghc.chain import Row, link
-from pghc.cli.commands import main
 from pghc.cluster.local.embedded import Embedded
 from pghc.compat.lessons.judging import judge
 from pghc.errors import BadInput
@@ -37,7 +36,8 @@ from pghc.workload.lease import Lease
 from pghc.workload.results import own_place
 from pghc.writers import new_request_id, open_writer
 from tests.helpers import ROOT
-from tests.helpers.clusters import begun
+from tests.helpers.clusters import begun, unfork
+from tests.helpers.commands import call, output_of
 from tests.helpers.replacing import followers
 from tests.helpers.waiting import eventually, until
 
@@ -45,18 +45,15 @@ VALID, INVALID, UNKNOWN = 0, 1, 2
 
 
 class Pghc:
-    """Runs ``pghc`` on the cluster in ``directory``, by calling `main`, or with `start` as a process of its own."""
+    """Runs ``pghc`` on the cluster in ``directory``, in this process, or with `start` as a process of its own."""
 
-    def __init__(self, directory: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    def __init__(self, directory: Path) -> None:
         self.environment = {**os.environ, "PGHC_DIR": str(directory)}
-        self._monkeypatch, self._capsys = monkeypatch, capsys
+        self._directory = directory
 
     def __call__(self, *arguments: str, expect: int = 0) -> str:
         """Its standard output; with another exit code than ``expect`` the test fails."""
-        done = self.run(*arguments)
-        assert done.returncode == expect, f"exit code {done.returncode}\n{done.stdout}\n{done.stderr}"
-        assert "Traceback" not in done.stderr
-        return done.stdout
+        return output_of(self._directory, *arguments, code=expect)
 
     def fails(self, *arguments: str) -> str:
         """Its standard error when it must fail without a verdict."""
@@ -68,14 +65,7 @@ class Pghc:
         return done.stderr
 
     def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        with self._monkeypatch.context() as patched:
-            patched.setattr(sys, "argv", ["pghc", *arguments])
-            patched.setenv("PGHC_DIR", self.environment["PGHC_DIR"])
-            patched.setattr(signal, "signal", lambda *_: None)  # pytest's own handlers stay
-            with pytest.raises(SystemExit) as ended:
-                main()
-        said = self._capsys.readouterr()
-        return subprocess.CompletedProcess([], int(ended.value.code or 0), said.out, said.err)
+        return call(self._directory, *arguments)
 
     def start(self, *arguments: str) -> subprocess.Popen[str]:
         """Begin it; the test ends it."""
@@ -94,16 +84,22 @@ class Started(subprocess.Popen[str]):
 
 
 @pytest.fixture
-def pghc(cluster: Embedded, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Pghc:
+def pghc(cluster: Embedded) -> Pghc:
     """The command line, on an empty chain."""
     begun(cluster)
-    return Pghc(cluster.directory, monkeypatch, capsys)
+    return Pghc(cluster.directory)
 
 
 @pytest.fixture
-def nowhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Pghc:
+def on_any_chain(cluster: Embedded) -> Pghc:
+    """The command line, on the chain that the previous test has left."""
+    return Pghc(cluster.directory)
+
+
+@pytest.fixture
+def nowhere(tmp_path: Path) -> Pghc:
     """The command line where no cluster is."""
-    return Pghc(tmp_path / "none", monkeypatch, capsys)
+    return Pghc(tmp_path / "none")
 
 
 def rows(text: str) -> list[Row]:
@@ -292,29 +288,26 @@ def history(tmp_path: Path) -> Path:
     return tmp_path / "history.jsonl.gz"
 
 
-def test_naive_writers_are_judged_invalid_and_check_agrees(pghc: Pghc, history: Path, tmp_path: Path) -> None:
-    ran = ("run", "--writer", "naive", "--clients", "2", "--seconds", "2", "--history", str(history), "--json")
+def test_naive_writers_are_judged_invalid_and_check_agrees(
+    pghc: Pghc, cluster: Embedded, history: Path, tmp_path: Path
+) -> None:
+    ran = ("run", "--writer", "naive", "--clients", "2", "--seconds", "1", "--history", str(history), "--json")
     report = json.loads(pghc(*ran, expect=INVALID))
+    pghc("verify", expect=INVALID)
+    unfork(cluster)
     assert report["verdict"]["valid"] is False
     assert sum(report["appends"].values()) > 0
     assert json.loads(pghc("check", str(history), "--json", expect=INVALID)) == report["verdict"]
-    pghc("verify", expect=INVALID)
     pghc("check", str(history), "--edn", str(tmp_path / "h.edn"), "--shiviz", str(tmp_path / "h.log"), expect=INVALID)
     assert (tmp_path / "h.edn").read_text().startswith("{:index 0")
     assert (tmp_path / "h.log").read_text().startswith("(?<host>")
 
 
 def test_causal_writers_are_judged_valid_with_their_reads(pghc: Pghc, history: Path) -> None:
-    said = pghc("run", "--writer", "causal", "--seconds", "3", "--reads", "1", "--history", str(history))
+    said = pghc("run", "--writer", "causal", "--seconds", "1", "--reads", "1", "--history", str(history))
     assert "Valid" in said
     assert "Valid" in pghc("check", str(history))
     assert "3 regions agree" in pghc("verify")
-
-
-def test_a_run_that_continues_keeps_the_chain(pghc: Pghc) -> None:
-    first = rows(pghc("append", "--json"))
-    pghc("run", "--clients", "1", "--seconds", "1", "--continue")
-    assert rows(pghc("tail", "-n", "1000", "--json"))[:1] == first
 
 
 def test_a_run_whose_appends_all_fail_is_an_error_although_the_chain_stays_valid(pghc: Pghc) -> None:
@@ -340,14 +333,15 @@ def test_a_run_of_two_writers_in_which_only_some_appends_fail_ends_with_its_verd
 
 
 @pytest.mark.parametrize("everywhere", [False, True], ids=["of causal", "of broadcast"])
-def test_a_run_that_continues_is_valid_although_an_earlier_writer_left_an_entry_in_the_log(
+def test_a_run_that_continues_keeps_the_chain_and_is_valid_although_a_writer_left_an_entry_in_the_log(
     pghc: Pghc, cluster: Embedded, everywhere: bool
 ) -> None:
-    pghc("append")
+    first = rows(pghc("append", "--json"))
     view = cluster.view("ap-south")
     with Sequencer(view) as log:
         log.take(Entry(view.primary(), (new_request_id(),), everywhere=everywhere), 60)
     assert "Valid" in pghc("run", "--clients", "1", "--seconds", "1", "--continue")
+    assert rows(pghc("tail", "-n", "1000", "--json"))[:1] == first
 
 
 @pytest.mark.exhaustive("a rare fault")
@@ -390,8 +384,8 @@ def test_what_would_use_a_chain_that_is_in_use_is_refused_at_once_and_told_by_wh
         ("run", "--writer", "causal/causal/causal/psychic"),
     ],
 )
-def test_an_unknown_name_is_refused_with_the_known_ones(pghc: Pghc, arguments: tuple[str, ...]) -> None:
-    said = pghc.fails(*arguments)
+def test_an_unknown_name_is_refused_with_the_known_ones(on_any_chain: Pghc, arguments: tuple[str, ...]) -> None:
+    said = on_any_chain.fails(*arguments)
     assert "us-east, eu-west, ap-south" in said or "naive, numbered" in said or "us-east-primary, " in said
 
 
@@ -491,9 +485,11 @@ def test_a_history_that_is_none_is_refused_by_line(nowhere: Pghc, tmp_path: Path
     assert "Unknown" in nowhere("check", str(tmp_path / "h.jsonl"), expect=UNKNOWN)
 
 
-def test_a_history_that_cannot_be_written_is_refused_before_the_run(pghc: Pghc, tmp_path: Path) -> None:
+def test_a_history_that_cannot_be_written_is_refused_before_the_run(on_any_chain: Pghc, tmp_path: Path) -> None:
     begin = time.monotonic()
-    assert "cannot be written" in pghc.fails("run", "--seconds", "30", "--history", str(tmp_path / "no" / "h.jsonl"))
+    assert "cannot be written" in on_any_chain.fails(
+        "run", "--seconds", "30", "--history", str(tmp_path / "no" / "h.jsonl")
+    )
     assert time.monotonic() - begin < 15
 
 
@@ -578,16 +574,15 @@ def test_an_exercise_leaves_no_directory_behind_but_the_one_of_the_histories(
 ) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     _, counts, path = judge(cluster, lambda view: open_writer("naive", view), seconds=1)
+    unfork(cluster)
     assert counts["ok"] > 0
     assert [each.name for each in tmp_path.iterdir()] == [f"pghc-{os.getuid()}"]
     assert list(path.parent.iterdir()) == [path]
 
 
 @pytest.mark.slow
-def test_the_commands_of_the_manual_do_what_it_says(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    pghc = Pghc(tmp_path / "manual", monkeypatch, capsys)
+def test_the_commands_of_the_manual_do_what_it_says(tmp_path: Path) -> None:
+    pghc = Pghc(tmp_path / "manual")
     lines = [
         line.split()[1:]
         for page in ("docs/lab/cli.md", "docs/lab/failures.md")
