@@ -16,6 +16,7 @@ from pghc.cluster._chain.mesh import is_forked
 from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.local.ports import choose_ports
+from pghc.cluster.probes import probe
 from pghc.cluster.topologies import load
 from pghc.errors import PghcError
 from pghc.plumbing.connections import libpq_options
@@ -30,12 +31,18 @@ def now(backend: Backend, node: str) -> NodeStatus:
     return next(each for each in backend.status().nodes if each.name == node)
 
 
-def leader(backend: Backend) -> NodeStatus:
+def zookeeper_roles(backend: Backend) -> dict[Node, str]:
+    """What `pghc status` says of each ZooKeeper server, such as "leader". It asks no other server."""
+    servers = [node for node in backend.topology.nodes if node.role == "zookeeper"]
+    return {node: probe(node, backend.view(node.region), 4)[1] for node in servers}
+
+
+def leader(backend: Backend) -> Node:
     """The ZooKeeper server that leads. On a busy machine they may have to vote first, and any may be elected."""
-    found: list[NodeStatus] = []
+    found: list[Node] = []
 
     def look() -> bool:
-        found.extend(each for each in backend.status().nodes if each.detail == "leader")
+        found.extend(node for node, role in zookeeper_roles(backend).items() if role == "leader")
         return bool(found)
 
     until("a ZooKeeper server leads", look)

@@ -22,7 +22,7 @@ from pghc.verify.checker import verify_chain
 from pghc.workload import runs
 from pghc.workload.processes import ClientProcesses
 from pghc.writers import open_writer
-from tests.helpers.clusters import begun
+from tests.helpers.clusters import begun, zookeeper_roles
 from tests.helpers.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -42,9 +42,9 @@ def zookeepers(cluster: Backend, detail: str) -> list[str]:
     found: dict[str, list[str]] = {}
 
     def known() -> bool:
-        nodes = [node for node in cluster.status().nodes if node.role == "zookeeper"]
-        found.update({part: [node.name for node in nodes if node.detail == part] for part in ("leader", "follower")})
-        return [*map(len, found.values())] == [1, len(nodes) - 1]
+        roles = zookeeper_roles(cluster)
+        found.update({part: [node.name for node in roles if roles[node] == part] for part in ("leader", "follower")})
+        return [*map(len, found.values())] == [1, len(roles) - 1]
 
     until("ZooKeeper has a leader, whom all others follow", known)
     return found[detail]
