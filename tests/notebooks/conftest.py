@@ -34,26 +34,38 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 @pytest.fixture(scope="module")
-def lesson(request: pytest.FixtureRequest) -> Iterator[Lesson]:
-    """The lesson that the module's LESSON names, run to its end on a healthy cluster."""
-    with opened(request, request.param) as client:
-        client.execute()
-        yield Lesson(request.module.LESSON, client)
+def embedded_kernel(request: pytest.FixtureRequest) -> Iterator[TestbookNotebookClient]:
+    with opened(request, "running_cluster") as client:
+        yield client
 
 
 @pytest.fixture(scope="module")
-def exercise(request: pytest.FixtureRequest) -> Iterator[Lesson]:
-    """The same lesson after its first cell of code, which is enough to check answers."""
-    with opened(request, "embedded") as client:
-        client.execute_cell(next(number for number, cell in enumerate(client.cells) if cell.cell_type == "code"))
-        yield Lesson(request.module.LESSON, client)
+def kind_kernel(request: pytest.FixtureRequest) -> Iterator[TestbookNotebookClient]:
+    with opened(request, "running_kind") as client:
+        yield client
+
+
+@pytest.fixture(scope="module")
+def lesson(request: pytest.FixtureRequest) -> Lesson:
+    """The lesson that the module's LESSON names, run to its end on a healthy cluster."""
+    client = request.getfixturevalue(f"{request.param}_kernel")
+    client.execute()
+    return Lesson(request.module.LESSON, client)
+
+
+@pytest.fixture(scope="module")
+def exercise(request: pytest.FixtureRequest, embedded_kernel: TestbookNotebookClient) -> Lesson:
+    """The same lesson in the same kernel. If it has not run, its first cell of code is enough to check answers."""
+    if not embedded_kernel.code_cells_executed:
+        first = next(number for number, cell in enumerate(embedded_kernel.cells) if cell.cell_type == "code")
+        embedded_kernel.execute_cell(first)
+    return Lesson(request.module.LESSON, embedded_kernel)
 
 
 @contextmanager
-def opened(request: pytest.FixtureRequest, where: str) -> Iterator[TestbookNotebookClient]:
+def opened(request: pytest.FixtureRequest, cluster_fixture: str) -> Iterator[TestbookNotebookClient]:
     name: str = request.module.LESSON
-    fixture = {"embedded": "running_cluster", "kind": "running_kind"}[where]
-    backend: Backend = request.getfixturevalue(fixture)
+    backend: Backend = request.getfixturevalue(cluster_fixture)
     if not backend.status().healthy:
         backend.up()
     workplace = request.getfixturevalue("tmp_path_factory").mktemp(name)  # a lesson may write a file
