@@ -80,6 +80,13 @@ def left_healed(running_cluster: Embedded) -> Iterator[None]:
     unfork(running_cluster)
 
 
+@pytest.fixture(scope="module")
+def healed_once(running_cluster: Embedded, left_healed: None) -> Embedded:
+    """As `cluster`, for a fixture that the tests of a file share."""
+    _heal(running_cluster)
+    return running_cluster
+
+
 @pytest.fixture
 def cluster(running_cluster: Embedded, left_healed: None, request: pytest.FixtureRequest) -> Iterator[Embedded]:
     """The cluster with every server up and every link open before the test."""

@@ -26,14 +26,23 @@ LENGTH = 60
 MIDDLE = LENGTH // 2  # where two sessions meet
 
 
+@pytest.fixture(scope="module")
+def primaries(healed_once: Backend) -> Iterator[list[Reader]]:
+    """Each primary as its superuser. No test uses the log, so all of them share one chain."""
+    with ExitStack() as stack:
+        views = begun(healed_once).values()
+        yield [stack.enter_context(Reader(view, view.primary(), admin=True, timeout=30)) for view in views]
+    begun(healed_once)
+
+
 @pytest.fixture
-def admin(cluster: Backend) -> Iterator[Reader]:
-    """One primary, which may be tampered with, as its superuser; the chain is empty before and after."""
-    views = begun(cluster)
-    region = cluster.topology.regions[0]
-    with Reader(views[region.name], region.primary, admin=True) as reader:
-        yield reader
-    begun(cluster)
+def admin(primaries: list[Reader]) -> Reader:
+    """The first primary, which may be tampered with. The chain is empty in all regions."""
+    for primary in primaries:
+        load(primary, [])
+        with primary.connection("move", writes=True) as connection:
+            connection.execute("update pghc.cursor set zk_id = 0, hash = ''")
+    return primaries[0]
 
 
 def load(admin: Reader, rows: list[Row]) -> None:
