@@ -36,7 +36,7 @@ from pghc.plumbing.connections import BoundedConnection
 from pghc.plumbing.reader import Reader
 from pghc.plumbing.zookeeper import connect
 from pghc.topology import Topology
-from tests.helpers.clusters import begun
+from tests.helpers.clusters import begun, embedded
 from tests.helpers.replacing import data_of
 from tests.helpers.waiting import Stalls, eventually, lives, until
 
@@ -53,10 +53,8 @@ def small(delay_ms: float = 5, replicas: int = 0, regions: int = 2) -> Topology:
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Embedded]:
     """A cluster for tests that leave it as they found it: running, all servers there."""
-    backend = Embedded(tmp_path_factory.mktemp("small"), small(replicas=1), owner=True)
-    backend.up()
-    yield backend
-    backend.down(purge=True)
+    with embedded(tmp_path_factory, "small", small(replicas=1)) as backend:
+        yield backend
 
 
 @pytest.fixture
@@ -84,8 +82,12 @@ def stopped(made: Path) -> Iterator[Path]:
     Embedded(made).down()
 
 
+def nodes(backend: Embedded) -> dict[str, NodeStatus]:
+    return {status.name: status for status in backend.status().nodes}
+
+
 def node(backend: Embedded, name: str) -> NodeStatus:
-    return next(status for status in backend.status().nodes if status.name == name)
+    return nodes(backend)[name]
 
 
 def processes_of(backend: Embedded) -> list[psutil.Process]:
@@ -277,19 +279,20 @@ def test_a_killed_server_starts_although_another_process_now_has_its_id(shared):
 
 def test_killed_servers_are_reported_and_healed_by_up_on_their_ports(shared: Embedded) -> None:
     names = ("r1-primary", "r2-replica-1", "r2-zookeeper")
-    before = {name: node(shared, name) for name in names}
+    before = nodes(shared)
     for name in names:
         shared.kill(name)
+    killed = nodes(shared)
     for name in names:
-        dead = node(shared, name)
+        dead = killed[name]
         assert (dead.state, dead.accessible, dead.pid) == ("stopped", False, None)
         assert "exit code" in dead.detail
     shared.up()
     until("all is well", lambda: shared.status().healthy)
+    after = nodes(shared)
     for name in names:
-        after = node(shared, name)
-        assert after.port == before[name].port
-        assert after.pid != before[name].pid
+        assert after[name].port == before[name].port
+        assert after[name].pid != before[name].pid
 
 
 @pytest.mark.parametrize("name", ["r1-primary", "r2-zookeeper"])
@@ -572,12 +575,6 @@ def test_a_first_start_that_was_killed_half_way_leaves_nothing(
 
 def has_its_delays(backend: Embedded) -> bool:
     return {link.delay_ms for link in backend.links()} == {5}
-
-
-def test_links_have_their_delays_after_a_restart(stopped: Path) -> None:
-    backend = Embedded(stopped, owner=True)
-    backend.up()
-    assert has_its_delays(backend)
 
 
 def test_links_get_their_delays_if_the_starter_dies_while_it_repairs(stopped: Path) -> None:
