@@ -11,7 +11,7 @@ from typing import Any
 from uuid import uuid4
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from kazoo.exceptions import ConnectionLoss
 from kazoo.handlers.threading import KazooTimeoutError
@@ -455,7 +455,13 @@ def test_an_append_keeps_its_time_while_a_server_is_silent(
     with Faults(cluster).pause(f"{us}-{slow}"):
 
         @given(st.floats(0.2, 1.5))
-        @settings(max_examples=3, deadline=None, suppress_health_check=list(HealthCheck), derandomize=True)
+        @settings(
+            max_examples=3,
+            deadline=None,
+            suppress_health_check=list(HealthCheck),
+            derandomize=True,
+            phases=[Phase.generate],  # shrinking a failure would take five minutes
+        )
         def check(timeout: float) -> None:
             with Stalls() as stalls:
                 began = time.monotonic()
