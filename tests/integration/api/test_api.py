@@ -40,7 +40,7 @@ Row = dict[str, object]
 
 
 @pytest.fixture
-def urls(cluster: Embedded) -> dict[str, str]:
+def urls(cluster: Embedded, client: httpx.Client) -> dict[str, str]:
     """Each region's API node, as clients of that region reach it; all take appends, and the chain is empty."""
     views = begun(cluster)
     urls = {name: f"http://{view.addresses[f'{name}-api']}" for name, view in views.items()}
@@ -60,13 +60,13 @@ def urls(cluster: Embedded) -> dict[str, str]:
 
     def open_again() -> bool:
         """The test before may have hurt the nodes or their primaries."""
-        return all(httpx.get(f"{url}/health/ready", timeout=30).json()["appends"] for url in urls.values())
+        return all(client.get(f"{url}/health/ready").json()["appends"] for url in urls.values())
 
     until("every node's writer", open_again)
     return urls
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def client() -> Iterator[httpx.Client]:
     """Threads may share it. It keeps no connection, as httpx may close an idle one that another thread has just got."""
     with httpx.Client(timeout=30, headers={"Connection": "close"}) as client:
