@@ -42,6 +42,10 @@ def test_a_user_who_may_not_use_the_engine_is_told_the_group(machine: Machine) -
     refused(machine.up(), "may not use it", "usermod")
 
 
+#: Stands for the Python that writes the manifests, which takes most of a script's time.
+THREE_REGIONS = '[ "$3" != names ] || printf "%s\\n" a b c'
+
+
 def reaches_conda_forge(machine: Machine, fault: str = "") -> Path:
     """A stand-in for `pghc._host.conda`, which first runs ``fault``. Returns the log of its requests."""
     asked = machine.checkout / "fetched"
@@ -50,7 +54,7 @@ def reaches_conda_forge(machine: Machine, fault: str = "") -> Path:
         machine.script(programs / program, "echo some")
     machine.links("cp")
     machine.python(
-        f"""[ "$2" = pghc._host.conda ] || exec {ROOT}/.venv/bin/python "$@"
+        f"""[ "$2" = pghc._host.conda ] || {{ {THREE_REGIONS}; exit; }}
         {fault}
         echo "${{*:4}}" >> {asked}
         echo {programs}"""
@@ -495,6 +499,7 @@ class Town(Machine):
             esac""",
         )
         self.has_kubectl()
+        self.python(THREE_REGIONS)
         self.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
 
     def start(self) -> "subprocess.Popen[str]":
