@@ -58,9 +58,10 @@ class BatchWriter(Writer):
                 yield db
             return
         with self._turns.wait_in_line() as guard:
-            previous = self._reach_next_number(guard, guard.batch)
-            with self._write(guard, following(previous, self.node_id)), guard.lend_connection() as db:
+            entry = following(self._reach_next_number(guard, guard.batch), self.node_id)
+            with self._write(guard, entry), guard.lend_connection() as db:
                 yield db  # the block cannot use it afterwards, when it is the next caller's
+            guard.batch.last_commit = entry
 
     def close(self) -> None:
         """Refuse new transactions, wait up to ``timeout`` for the others, and close the connection."""
@@ -76,10 +77,10 @@ class BatchWriter(Writer):
         """Use the batch's next number, or the first one of a new batch. Returns the entry before it."""
         if guard.batch_has_run_too_long():  # it is the other regions' turn
             batch.cut_short()  # all its numbers now count as used
-        last = self._fill_own(guard.db, batch.used)  # fills those, and the number of a transaction that was cut off
-        batch.use_up_to(last.zk_id)  # another writer may have lost patience, and filled some
-
-        if last.zk_id + 1 not in batch.unused:  # the batch is over, or its first number is not the next yet
+        last = batch.last_commit
+        if last is None or last.zk_id + 1 not in batch.unused:  # the batch is new or over, or a transaction has failed
+            last = self._fill_own(guard.db, batch.used)
+            batch.use_up_to(last.zk_id)  # another writer may have lost patience, and filled more
             with guard.showing_life():  # the server ends the session of a silent writer
                 if not batch.unused:
                     batch.replace(self._take_batch(guard))

@@ -5,7 +5,8 @@ from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 
 from ..chain import Row
-from ..connections import Connection, _set_up
+from ..checks import _FLUSH_AT_COMMIT
+from ..connections import Connection, _set_up, query
 from ..errors import SetupError
 from .arguments import Limits
 from .guard import Guard
@@ -13,6 +14,7 @@ from .line import Line
 from .outcome import Outcome
 from .primaries import Primaries
 from .session import Session
+from .tables import FOOTPRINT
 from .timers import heartbeat
 
 #: The limit of a batch's numbers stays in this range.
@@ -29,6 +31,7 @@ class Batch:
     def __init__(self) -> None:
         self.numbers = range(0)
         self.most_numbers = MOST_NUMBERS  # of the next batch
+        self.last_commit: Row | None = None
         self._used = 0
         self.began: float | None = None  # when the first number was used
         self.awaited = 0  # the entry of another writer for which a caller has last waited
@@ -47,7 +50,8 @@ class Batch:
         return bool(self.used and self.unused)
 
     def replace(self, numbers: range) -> None:
-        self._used, self.began, self.numbers = 0, None, numbers
+        self.last_commit = self.began = None
+        self._used, self.numbers = 0, numbers
         self.most_numbers = min(2 * self.most_numbers, MOST_NUMBERS)
 
     def use_up_to(self, number: int) -> None:
@@ -96,6 +100,7 @@ class BatchGuard(Guard):
 
     def before_taking(self, fill: Callable[[Guard, Row], None]) -> None:
         self.check()
+        self._session.checked_footprints.clear()
         self._session.drop_notifications()
         super().before_taking(fill)
         if len(self.line) > 1 and self.seconds_left() < self._limits.time_to_take_a_batch:
@@ -111,6 +116,17 @@ class BatchGuard(Guard):
             entries_between = self.batch.unused[0] - self.batch.awaited - 1
             time.sleep(min(entries_between * LEAST_ENTRY_SECONDS, LONGEST_SLEEP_SECONDS))
         return super().waits_in_vain(last, patience)
+
+    def _prepare_commit(self) -> None:
+        """The check of the tables is the costliest step. A batch runs it once for blocks that write the same tables."""
+        [(footprint, _)] = query(self.db, f"select ({FOOTPRINT}), ({_FLUSH_AT_COMMIT})", prepare=True)
+        if footprint is None:
+            self._session.checked_footprints.clear()
+            self._tables.check()
+        elif footprint not in self._session.checked_footprints:
+            self._tables.check()
+            self._session.checked_footprints.add(footprint)
+        self._outcome.committing = True
 
     def batch_has_run_too_long(self) -> bool:
         return self.batch.began is not None and time.monotonic() - self.batch.began > self._limits.batch_time

@@ -120,6 +120,9 @@ class Guard:
         self._outcome.number = entry.zk_id
         with self.db.transaction(), still_open(self.db, self._node_id):  # a savepoint: psycopg.Rollback keeps the entry
             yield
+        self._prepare_commit()
+
+    def _prepare_commit(self) -> None:
         self._tables.check()
         self._outcome.prepare_commit(self.db)
 

@@ -26,10 +26,9 @@ HAS_MORE_THAN_SETTINGS = """select exists (select from pg_cursors where is_holda
     or exists (select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid())"""
 
 #: Until a flush, the counters that tables.py reads include the earlier transactions of this connection.
-FLUSH_COUNTERS = "select pg_stat_force_next_flush()"
-
-#: The statements of PREPARE. DEALLOCATE ALL would also remove the writer's own statements, which are costly to plan.
-PREPARED = "select name, prepare_time::text from pg_prepared_statement() where from_sql"
+#: The statements of PREPARE are only compared, because DEALLOCATE ALL would also remove the writer's own.
+FLUSH_AND_PREPARED = """select pg_stat_force_next_flush(), count(*), max(prepare_time)::text
+                        from pg_prepared_statement() where from_sql"""
 
 _CLOSED = PGconn.connect_start(b"=")  # libpq refuses this address before it opens anything
 _CLOSED.finish()
@@ -41,6 +40,7 @@ class Session:
     def __init__(self, connect: Connect, node_id: str) -> None:
         self.is_reusable = False
         self.is_hung_up = False
+        self.checked_footprints: set[str] = set()  # of this batch; see tables.py
         self._restore = ""
         self._prepared: set[tuple[str, ...]] = set()
         with ExitStack() as stack:
@@ -124,9 +124,9 @@ class Session:
             self.db.prepare_threshold = self._prepare_threshold
 
     def _clear(self, numbers: range, silence: float | None) -> set[tuple[str, ...]]:
-        """The work of `reset`. Returns the session's prepared statements."""
+        """The work of `reset`. Returns a summary of the session's prepared statements."""
         locks = statement_to_own(numbers, release_others=True)
-        return self._run(CLEAR, self._restore, _limit_silence(silence), locks, FLUSH_COUNTERS, PREPARED)
+        return self._run(CLEAR, self._restore, _limit_silence(silence), locks, FLUSH_AND_PREPARED)
 
     def _run(self, *statements: str) -> set[tuple[str, ...]]:
         """Run the statements in one round trip. Returns the rows of the last one."""

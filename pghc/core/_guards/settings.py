@@ -27,7 +27,8 @@ names (name, step) as (
     select name, 1 from pg_settings where source = 'session'
         and name not in ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
     union select name, 1 from custom where 'NO_SHOW_ALL' = any (pg_settings_get_flags(name))
-    union values ('session_authorization', 2), ('role', 3))
+    union select 'session_authorization', 2
+    union select 'role', 3 where current_setting('role') <> 'none')
 select name, current_setting(name) from names order by step"""
 
 

@@ -77,6 +77,16 @@ from unnest('{pg_largeobject, pg_largeobject_metadata}'::regclass[]) t
 having exists (select from links) and sum(pg_stat_get_xact_tuples_inserted(t) + pg_stat_get_xact_tuples_updated(t)
                                           + pg_stat_get_xact_tuples_deleted(t)) > 0"""
 
+#: A cheap summary of all that `WRITTEN` reads besides the catalog: each locked relation, and whether it has new rows.
+#: Null if the transaction holds a stronger lock than that of a write, because it may have changed the catalog.
+FOOTPRINT = """
+select case when bool_and(mode = 'RowExclusiveLock') then string_agg(relation || ' ' || (
+    pg_stat_get_xact_tuples_inserted(relation) + pg_stat_get_xact_tuples_updated(relation)
+    + pg_stat_get_xact_tuples_deleted(relation) > 0), ',' order by relation) || current_setting('track_counts') end
+from (select relation, mode from pg_locks where pid = pg_backend_pid() and locktype in ('relation', 'object')
+      and mode not in ('AccessShareLock', 'RowShareLock')
+      union all select unnest('{pg_largeobject, pg_largeobject_metadata}'::regclass[]), 'RowExclusiveLock') locks"""
+
 #: The tables that all subscriptions to the chain apply.
 RECEIVED = """select format('%s.%I', relnamespace::regnamespace, relname)
     from pg_subscription_rel r join pg_class c on c.oid = r.srrelid

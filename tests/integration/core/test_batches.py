@@ -370,6 +370,29 @@ def test_a_block_is_not_blamed_for_what_the_block_before_has_written(writer):
     assert [each.exception() is None for each in one_batch(writer, blocks)] == [False, True] * 2
 
 
+@pytest.mark.parametrize(
+    ("harmless", "mistake"),
+    [
+        ("delete from cart where false", "insert into cart values (1)"),
+        ("select 1", "select lo_from_bytea(0, 'x')"),
+        ("lock cart", "truncate cart"),
+        ("insert into note values ('a')", "alter table note add more int; insert into note values ('b')"),
+    ],
+)
+def test_a_mistake_is_refused_after_a_harmless_block_on_the_same_tables(writer, harmless, mistake):
+    done = one_batch(writer, [partial(one, query) for query in (harmless, mistake, mistake)])
+    assert [type(each.exception()) for each in done] == [type(None), SetupError, SetupError]
+
+
+def test_a_table_that_has_left_the_publication_is_refused_in_the_next_batch(db, writer):
+    run(writer, "insert into note values ('a')")
+    with db.connect(US, admin=True) as admin:
+        admin.execute("alter publication everything drop table note")
+        [done] = one_batch(writer, [say("b")])
+        admin.execute("alter publication everything add table note")
+    assert "is in no publication" in str(done.exception())
+
+
 def test_a_cursor_of_an_earlier_block_cannot_write_in_a_later_one(db, writer):
     with writer.transaction() as earlier:
         cursor = earlier.cursor()
