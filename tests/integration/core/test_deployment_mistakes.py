@@ -441,6 +441,7 @@ def test_a_writer_that_fails_after_a_fill_closes_its_connection_to_the_other_pri
         raise KeyboardInterrupt
 
     writer = db.writer(US, timeout=120, patience=0.1)
+    run(writer)  # fills the numbers that an earlier test has left, so that the next fill is in ap-south
     writer.sequencer.take(AP)
     monkeypatch.setattr("pghc.core.writer.insert", fail_after_the_fill)
     with pytest.raises(KeyboardInterrupt) as _traceback:  # it keeps the garbage collector from closing the connection
