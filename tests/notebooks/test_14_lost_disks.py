@@ -85,8 +85,21 @@ def test_right_answers_are_green(exercise: Lesson) -> None:
             LOG, f"with suppress(ConnectionLoss): {LOG}", "'guest1' was acknowledged.*loses the request", marks=FURTHER
         ),
         pytest.param("payer.decode()", "name", "who has never paid", marks=FURTHER),
+        (
+            'get_children("/log"))',
+            'get_children("/log"))[connection.execute("table payment").rowcount:]',
+            r"'slow1' was acknowledged.*'fast1' pays.*Your restore runs.*zk.get_children.*table payment",
+        ),
     ],
-    ids=["early truncation", "no sync", "a second insert", "ephemeral", "an ignored error", "another payer"],
+    ids=[
+        "early truncation",
+        "no sync",
+        "a second insert",
+        "ephemeral",
+        "an ignored error",
+        "another payer",
+        "a prefix",
+    ],
 )
 def test_a_typical_mistake_is_red_for_its_reason(exercise: Lesson, part: str, instead: str, reason: str) -> None:
     exercise.run("from contextlib import suppress; from kazoo.exceptions import ConnectionLoss")

@@ -71,9 +71,12 @@ class Client:
         self.region = region
         self.interruption: Interruption | None = None
         self.traffic_bytes = 0
+        self.changes = 0  # the calls that have tried to change ZooKeeper
         self.has_ephemeral_nodes = False
         #: Gets a sentence about each call of ZooKeeper and its answer
         self._tell: Callable[[str], None] = lambda _sentence: None
+        #: Gets a sentence about each SQL statement
+        self._tell_sql: Callable[[str], None] = lambda _sentence: None
         self._ended = False
         with ExitStack() as stack:
             self.connection = stack.enter_context(shared(db.connect(region)))
@@ -88,6 +91,8 @@ class Client:
         """The result of ``send``, unless an interruption is due."""
         if self._ended:
             raise Ended
+        if changes:
+            self.changes += 1
         return self.interruption.around(call, send, changes=changes) if self.interruption else send()
 
     def expire_session(self) -> None:
@@ -106,9 +111,11 @@ class Client:
 def _cursor_of(client: Client) -> type[psycopg.Cursor[Any]]:
     class Cursor(psycopg.Cursor[Any]):
         def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
+            client._tell_sql(_with_parameters(query, args))
             return client.call(_statement(query), partial(super().execute, query, *args, **kwargs))
 
         def executemany(self, query: Any, *args: Any, **kwargs: Any) -> None:
+            client._tell_sql(_with_parameters(query, args))
             client.call(_statement(query), partial(super().executemany, query, *args, **kwargs))
 
     return Cursor
@@ -117,6 +124,11 @@ def _cursor_of(client: Client) -> type[psycopg.Cursor[Any]]:
 def _statement(query: object) -> str:
     words = str(query).split()
     return f'"{" ".join(words[:6])}{" ..." if words[6:] else ""}"'
+
+
+def _with_parameters(query: object, args: tuple[object, ...]) -> str:
+    parameters = f" with {args[0]!r}" if args and args[0] is not None else ""
+    return f"Postgres gets {_statement(query)}{parameters}."
 
 
 class _ZooKeeper(KazooClient):  # type: ignore[misc]  # kazoo has no types

@@ -30,16 +30,16 @@ class Trial:
 
     def __init__(self, description: str, watched: Iterable[Client] = ()) -> None:
         new_case(description)
-        self._steps: list[str] = []
+        self.steps: list[str] = []
         for client in watched:
             client._tell = self.note
 
     def note(self, sentence: str) -> None:
-        self._steps.append(sentence)
+        self.steps.append(sentence)
 
     def wrong(self, what: str) -> Wrong:
         """The failure ``what``, with the steps so far."""
-        return Wrong(with_steps(what, self._steps))
+        return Wrong(with_steps(what, self.steps))
 
     def call(self, work: Work) -> object:
         """What the reader's function returns. Raises `Wrong` if it fails or hangs."""

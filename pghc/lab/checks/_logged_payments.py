@@ -1,7 +1,8 @@
 """The check of lesson 14: the reader's acknowledged payments survive one lost disk after another.
 
 A promoted replica holds its primary's past. The check gets the same state more quickly: it gives another region's table
-the first rows of the lost one, and continues there.
+the first rows of the lost one, and continues there. The faults combine, because the check restores from every state
+that the table has had, also from those in the middle of an overtaken or failed payment.
 """
 
 from __future__ import annotations
@@ -9,16 +10,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import wait
 from contextlib import closing, suppress
+from dataclasses import dataclass, field
 from functools import partial
 
 from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss
 
 from pghc.cluster.connections import Connection
-from pghc.lab._course.checking import checker
+from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.numbering_trials import clients_of
-from pghc.lab._course.trial import Trial, Work, interruptions
+from pghc.lab._course.trial import Trial, Work, interruptions, with_steps
 from pghc.lab._notebook.time_limits import in_thread
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -43,7 +45,7 @@ def logged_payments(lab: Lab, pay: Pay, restore: Restore) -> str:
         _lose_last_payment(lab, bank, "mia", clients[1], clients[-1])
         for payer in ("bob", "zoe"):
             bank.pay(payer)
-        bank.lose_disk(clients[1], kept=2)
+        bank.lose_disk(clients[1], bank.rows()[:2])
         bank.restore()
         for interruption in interruptions("request"):
             bank.pay_with_loss(f"guest{interruption.at}", interruption)
@@ -53,42 +55,60 @@ def logged_payments(lab: Lab, pay: Pay, restore: Restore) -> str:
         bank.pay_with_loss("dan", Interruption(1, "reply"))
         bank.pay("carol")
         _lose_last_payment(lab, bank, "alice", clients[1], clients[0])
-        bank.lose_disk(clients[1], kept=0)
+        for past in sorted(bank.states, key=len):
+            bank.lose_disk(clients[1], list(past))
         if not db.zookeeper(clients[1].region).get_children("/"):
-            raise bank.trial.wrong("ZooKeeper holds nothing. A new primary cannot read your Python variables.")
-    return f"All {len(bank.acknowledged)} acknowledged payments have survived four lost disks."
+            raise Wrong("ZooKeeper holds nothing. A new primary cannot read your Python variables.")
+    return f"All {len(bank.acknowledged)} acknowledged payments have survived {bank.lost_disks} lost disks."
 
 
 def _lose_last_payment(lab: Lab, bank: _Bank, payer: str, primary: Client, successor: Client) -> None:
     """Neither the promoted replica nor its ZooKeeper server has got this payment."""
     with lab.faults.slow(primary.region, successor.region, LAG_MS):
-        bank.trial.note(f"The ZooKeeper server of {successor.region} lags.")
         bank.pay(payer)
-        bank.lose_disk(successor, kept=len(bank.rows()) - 1)
+        bank.trial.note(f"The ZooKeeper server of {successor.region} lags.")
+        bank.lose_disk(successor, bank.rows()[:-1])
+
+
+@dataclass
+class _Scene:
+    """Some payments, or a lost disk. A red result shows only the scenes that can explain it."""
+
+    trial: Trial
+    payers: set[str] = field(default_factory=set)
+    can_harm_the_log: bool = False  # a session has expired with its nodes, or `restore` has changed ZooKeeper
 
 
 class _Bank:
     """Calls the reader's functions at the current primary, and compares its table with the acknowledgements."""
 
     def __init__(self, db: Database, pay: Pay, restore: Restore, primary: Client) -> None:
-        self.trial = Trial("payments and lost disks")
+        self.states: list[tuple[str, ...]] = []  # the rows that the table has had at any time
+        self.lost_disks = 0
         self.acknowledged: set[str] = set()
         self._db = db
         self._pay = pay
         self._restore = restore
         self._primary = primary
         self._requested: set[str] = set()
+        self._scenes: list[_Scene] = []
+
+    @property
+    def trial(self) -> Trial:
+        return self._scenes[-1].trial
 
     def rows(self) -> list[str]:
         """The payers in the primary's table, oldest first."""
         return [payer for (payer,) in self._db[self._primary.region].execute("select payer from payment order by ctid")]
 
     def pay(self, payer: str) -> None:
+        self._begin("a payment", self._primary)
         self.trial.call(self._payment(self._primary, payer))
         self._examine()
 
     def pay_at_once(self, rival: Client, interruption: Interruption) -> None:
         """The client ``rival`` pays while another payment is paused. A lock may make the rival wait."""
+        self._begin("one payment overtakes another", self._primary, rival)
         slow = self.trial.interrupt(self._primary, interruption, self._payment(self._primary, f"slow{interruption.at}"))
         fast = in_thread(self._payment(rival, f"fast{interruption.at}"))
         wait([fast], OVERTAKING_SECONDS)
@@ -97,14 +117,17 @@ class _Bank:
         self._examine()
 
     def pay_with_loss(self, payer: str, interruption: Interruption) -> None:
+        self._begin("a payment loses a message", self._primary)
         running = self.trial.interrupt(self._primary, interruption, self._payment(self._primary, payer))
         self.trial.resume(self._primary, running)
         self.trial.note(f"This payment is {'' if payer in self.acknowledged else 'not '}acknowledged.")
         self._examine()
 
-    def lose_disk(self, successor: Client, kept: int) -> None:
-        """Continue at ``successor``, whose table gets the first ``kept`` rows, and restore it."""
-        past = self.rows()[:kept]
+    def lose_disk(self, successor: Client, past: list[str]) -> None:
+        """Continue at ``successor``, whose table gets the rows ``past``, and restore it."""
+        self._begin("a lost disk", successor)
+        self._scenes[-1].can_harm_the_log = self._primary.has_ephemeral_nodes
+        self.lost_disks += 1
         self.trial.end_session(self._primary)
         self._primary = successor
         connection = self._db[successor.region]
@@ -115,8 +138,15 @@ class _Bank:
 
     def restore(self) -> None:
         self.trial.note(f"Your restore runs, with the ZooKeeper server of {self._primary.region}.")
+        changes_before = self._primary.changes
         self.trial.call(partial(self._restore, self._primary.connection, self._primary.zk))
+        self._scenes[-1].can_harm_the_log |= self._primary.changes > changes_before
         self._examine()
+
+    def _begin(self, description: str, *clients: Client) -> None:
+        self._scenes.append(_Scene(Trial(description, clients)))
+        for client in clients:
+            client._tell_sql = self.trial.note
 
     def _payment(self, client: Client, payer: str) -> Work:
         def attempt() -> None:
@@ -125,6 +155,7 @@ class _Bank:
                 self.acknowledged.add(payer)
 
         self._requested.add(payer)
+        self._scenes[-1].payers.add(payer)
         self.trial.note(f"{payer!r} pays.")
         return attempt
 
@@ -133,4 +164,18 @@ class _Bank:
         if unknown := sorted({*rows} - self._requested):
             raise self.trial.wrong(f"The table has the payer {unknown[0]!r}, who has never paid.")
         if missing := sorted(self.acknowledged - {*rows}):
-            raise self.trial.wrong(f"The payment of {missing[0]!r} was acknowledged, but the table has only {rows}.")
+            what = f"The payment of {missing[0]!r} was acknowledged, but the table has only {rows}."
+            raise Wrong(with_steps(what, self._story_of(missing[0])))
+        for length in range(len(rows) + 1):
+            if not any(set(state) == set(rows[:length]) for state in self.states):
+                self.states.append(tuple(rows[:length]))
+
+    def _story_of(self, payer: str) -> list[str]:
+        """The steps of this payment, of the first later scene that may have harmed the log, and of the last scene."""
+        paid = next(index for index, scene in enumerate(self._scenes) if payer in scene.payers)
+        last = len(self._scenes) - 1
+        harmed = next((index for index in range(paid, last) if self._scenes[index].can_harm_the_log), last)
+        steps = []
+        for index in sorted({paid, harmed, last}):
+            steps += self._scenes[index].trial.steps
+        return steps
