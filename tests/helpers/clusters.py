@@ -32,7 +32,7 @@ def now(backend: Backend, node: str) -> NodeStatus:
 
 
 def zookeeper_roles(backend: Backend) -> dict[Node, str]:
-    """What `pghc status` says of each ZooKeeper server, such as "leader". It asks no other server."""
+    """The role of each ZooKeeper server, such as "leader". Unlike `pghc status`, this asks no other server."""
     servers = [node for node in backend.topology.nodes if node.role == "zookeeper"]
     return {node: probe(node, backend.view(node.region), 4)[1] for node in servers}
 
