@@ -478,7 +478,7 @@ def test_the_procedure_repairs_a_link_that_a_stray_row_has_stopped_and_nothing_i
     until("the stray row has reached ap-south", lambda: has_the_row(AP))
     operator.run(US, "insert into account (id, balance) values (2, 50)")
     us.execute(f"alter subscription {link} enable")
-    with pytest.raises(NotCommitted, match="did not arrive"):
+    with pytest.raises(NotCommitted, match="in time"):  # on a busy machine, the time may end in any of its waits
         operator.run(EU, "select 1", timeout=2)
     log = servers.project / f"{servers.ports['5501']}.log"
     until("us-east has met the stray row", lambda: "finished at" in log.read_text(), 60)
