@@ -1,7 +1,7 @@
 """Real clients of ZooKeeper and Postgres that a check can interrupt after any call.
 
-A reader's function names no steps. It gets subclasses of kazoo's client and of psycopg's cursor, whose blocking methods
-report to a `Client`.
+A reader's function names no steps. It gets subclasses of kazoo's client and of psycopg's connection, which send
+each call through a `Client`.
 """
 
 from __future__ import annotations
@@ -9,15 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, field
-from functools import partial
 from threading import Event
-from typing import Any, Literal, Self, TypeVar
+from typing import Literal, TypeVar
 
-import psycopg
-from kazoo.client import KazooClient, TransactionRequest
-from kazoo.exceptions import ConnectionLoss, KazooException
+from kazoo.exceptions import ConnectionLoss
 
-from pghc.lab._shared_connections import shared
+from pghc.lab._course.watched_postgres import connect_watched
+from pghc.lab._course.watched_zookeeper import WatchedZooKeeper
+from pghc.lab._shared_connections import close_between_statements
 from pghc.lab.database import Database
 
 __all__ = ["Client", "Interruption"]
@@ -78,10 +77,11 @@ class Client:
         #: Gets a sentence about each SQL statement
         self._tell_sql: Callable[[str], None] = lambda _sentence: None
         self._ended = False
+        self._conninfo = db.conninfo(region)
         with ExitStack() as stack:
-            self.connection = stack.enter_context(shared(db.connect(region)))
-            self.connection.cursor_factory = _cursor_of(self)
-            self.zk = _ZooKeeper(self, **db.zookeeper_options(region))
+            self.connection = connect_watched(self, self._conninfo)
+            stack.callback(self._disconnect)
+            self.zk = WatchedZooKeeper(self, **db.zookeeper_options(region))
             stack.callback(self.zk.close)
             stack.callback(self.zk.stop)
             self.zk.start(CONNECT_SECONDS)
@@ -107,97 +107,12 @@ class Client:
             self.interruption.resumed.set()
         self._resources.close()
 
+    def _disconnect(self) -> None:
+        close_between_statements(self.connection)
 
-def _cursor_of(client: Client) -> type[psycopg.Cursor[Any]]:
-    class Cursor(psycopg.Cursor[Any]):
-        def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
-            client._tell_sql(_with_parameters(query, args))
-            return client.call(_statement(query), partial(super().execute, query, *args, **kwargs))
-
-        def executemany(self, query: Any, *args: Any, **kwargs: Any) -> None:
-            client._tell_sql(_with_parameters(query, args))
-            client.call(_statement(query), partial(super().executemany, query, *args, **kwargs))
-
-    return Cursor
-
-
-def _statement(query: object) -> str:
-    words = str(query).split()
-    return f'"{" ".join(words[:6])}{" ..." if words[6:] else ""}"'
-
-
-def _with_parameters(query: object, args: tuple[object, ...]) -> str:
-    parameters = f" with {args[0]!r}" if args and args[0] is not None else ""
-    return f"Postgres gets {_statement(query)}{parameters}."
-
-
-class _ZooKeeper(KazooClient):  # type: ignore[misc]  # kazoo has no types
-    def __init__(self, owner: Client, **options: Any) -> None:
-        super().__init__(**options)
-        self.owner = owner
-
-    def create(self, path: str, value: bytes = b"", acl: Any = None, ephemeral: bool = False, **options: Any) -> Any:
-        self.owner.has_ephemeral_nodes |= ephemeral
-        return self._report(super().create, path, value, acl, ephemeral, changes=True, **options)
-
-    def set(self, path: str, value: bytes, version: int = -1) -> Any:
-        return self._report(super().set, path, value, version, changes=True)
-
-    def delete(self, path: str, *args: Any, **options: Any) -> Any:
-        return self._report(super().delete, path, *args, changes=True, **options)
-
-    def get(self, path: str, *args: Any, **options: Any) -> Any:
-        return self._report(super().get, path, *args, **options)
-
-    def get_children(self, path: str, *args: Any, **options: Any) -> Any:
-        return self._report(super().get_children, path, *args, **options)
-
-    def exists(self, path: str, *args: Any, **options: Any) -> Any:
-        return self._report(super().exists, path, *args, **options)
-
-    def sync(self, path: str) -> Any:
-        return self._report(super().sync, path)
-
-    def transaction(self) -> TransactionRequest:
-        return _Transaction(self)
-
-    def _report(self, method: Callable[..., T], path: str, *args: Any, changes: bool = False, **options: Any) -> T:
-        self.owner.traffic_bytes += _size([path, args])
-        call = f"zk.{method.__name__}({path!r})"
-
-        def send() -> T:
-            try:
-                answer = method(path, *args, **options)
-            except KazooException as error:
-                self.owner._tell(f"{call} raises {type(error).__name__}.")
-                raise
-            self.owner._tell(f"{call} {_in_words(method.__name__, answer)}.")
-            return answer
-
-        reply = self.owner.call(call, send, changes=changes)
-        self.owner.traffic_bytes += _size(reply)
-        return reply
-
-
-class _Transaction(TransactionRequest):  # type: ignore[misc]  # kazoo has no types
-    def commit(self) -> Any:
-        self.client.owner.traffic_bytes += _size(self.operations)
-        return self.client.owner.call("the commit of a ZooKeeper transaction", super().commit, changes=True)
-
-
-def _in_words(method: str, answer: Any) -> str:
-    match method:
-        case "get":
-            return f"reads {answer[0]!r}"
-        case "get_children":
-            return f"lists {answer}"
-        case "exists":
-            return "finds the node" if answer else "finds no node in its own server's copy"
-    return "succeeds"
-
-
-def _size(value: object) -> int:
-    """The length of all text and data in ``value``."""
-    if isinstance(value, str | bytes):
-        return len(value)
-    return sum(map(_size, value)) if isinstance(value, list | tuple) else 0
+    def _reconnect(self) -> None:
+        """Replace the connection to Postgres, as the restart of a process does."""
+        if self._ended:
+            raise Ended
+        self._disconnect()
+        self.connection = connect_watched(self, self._conninfo)

@@ -92,9 +92,9 @@ def with_steps(failure: str, steps: Iterable[str]) -> str:
     return "\n".join([failure, *lines])
 
 
-def interruptions(lose: Loss) -> Iterator[Interruption]:
+def interruptions(lose: Loss, most: int = MOST_CALLS) -> Iterator[Interruption]:
     """One for the first call, one for the second, and so on, until a function has ended without meeting its own."""
-    for at in range(1, MOST_CALLS + 1):
+    for at in range(1, most + 1):
         interruption = Interruption(at, lose)
         yield interruption
         if interruption.call is None:
