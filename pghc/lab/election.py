@@ -5,12 +5,14 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import wait
 from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
+import psycopg
 from kazoo.exceptions import ConnectionClosedError, ConnectionLoss, SessionExpiredError
 
 from pghc.cluster import Backend, CanKill
@@ -30,6 +32,7 @@ CALM_SECONDS = 1.0
 IN_FLIGHT_SECONDS = 1.0
 ELECTION_SECONDS = 30.0
 RECONNECT_SECONDS = 10.0
+_LAST_CALL_SECONDS = 60.0
 
 
 class Given(NamedTuple):
@@ -89,7 +92,7 @@ def observe(
                 number = take(region)
             except ConnectionClosedError:  # a kind of SessionExpiredError, but this client never connects again
                 raise
-            except (ConnectionLoss, SessionExpiredError, NotCommitted, MaybeCommitted):
+            except (ConnectionLoss, SessionExpiredError, NotCommitted, MaybeCommitted, psycopg.OperationalError):
                 continue  # the number may be taken, but no client knows it
             seen.given.append(Given(region, now(), number))
 
@@ -131,6 +134,7 @@ def observe(
         until(lambda: served_after(seen.ended + CALM_SECONDS) == len(views))
     finally:
         stop.set()
+    wait(threads, _LAST_CALL_SECONDS)  # otherwise the last calls could still change what the caller examines next
     return seen
 
 

@@ -14,6 +14,7 @@ from pghc.lab.election import Observation
 from pghc.lab.plots import Message, Plot
 from pghc.lab.plots._deliveries import deliveries
 from pghc.lab.plots._histories import histories
+from pghc.lab.plots._replicated import replicated
 from pghc.lab.plots.sequence import sequence
 from pghc.lab.race import Race
 from pghc.topology import Topology, View
@@ -78,6 +79,15 @@ class Figures:
     def sequence(self, seen: Observation, fault: str) -> Plot:
         """The numbers and the leaders that `Lab.observe` has seen. ``fault``: its name in the figure."""
         return sequence(self._topology.names, seen, fault)
+
+    def replicated(
+        self, seen: Observation, fault: str, sent: Sequence[str], delivered: Mapping[str, Sequence[str]]
+    ) -> Plot:
+        """The messages that each region has ``delivered``, and whether that is a total-order broadcast of ``sent``.
+
+        The name of a message begins with its sender's region. The numbers of ``seen`` count a region's deliveries.
+        """
+        return replicated(seen, fault, sent, delivered)
 
     def comeback(self, region: str, written: Sequence[Message], lost: float) -> Plot:
         """When the entries that a lost primary of ``region`` had came back to its successor.

@@ -1,52 +1,123 @@
-"""The run of lesson 13 shows what its text says. Rates are compared only where orders of magnitude lie between them."""
+"""The run of lesson 13 shows what its text says, and its check names the property that a wrong answer breaks."""
 
 import re
 
 import pytest
 
-from tests.helpers.lessons_run import Lesson
-
 LESSON = "13-price"
 ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
-BY_QUORUMS = """
-from itertools import combinations
+#: Keeps retries out of the log, and lets a primary key decide between two deliverers.
+BY_TRANSACTION_AND_KEY = """
+import psycopg
 
-def least_ms(region, leader, regions, delay):
-    quorums = combinations(regions, len(regions) // 2 + 1)
-    return 2 * (delay(region, leader) + min(max(delay(leader, each) for each in quorum) for quorum in quorums))
+def broadcast(zk, message_id, command):
+    request = zk.transaction()
+    request.create(f"/id-{message_id}")
+    request.create("/log/m", command.encode(), sequence=True)
+    request.commit_async().get(timeout=10)
+
+def deliver(connection, zk):
+    connection.autocommit = False
+    zk.sync("/")
+    for name in sorted(zk.get_children("/log")):
+        with connection.cursor() as cursor:
+            cursor.execute("insert into delivered values (%s) on conflict do nothing", [int(name[1:])])
+            if cursor.rowcount:
+                cursor.execute("savepoint command")
+                try:
+                    cursor.execute(zk.get(f"/log/{name}")[0])
+                except psycopg.IntegrityError:
+                    cursor.execute("rollback to command")
+        connection.commit()
 """
+LOCK = 'connection.execute("lock table delivered")'
+further = pytest.mark.exhaustive("each run has a right answer, and wrong ones for lost replies and crashes")
 
 
-def test_regions_that_apply_one_log_are_equal_until_a_statement_reads_a_clock(lesson: Lesson) -> None:
-    [balance] = lesson.value("list(set(balances.values()))")
-    assert balance in {150, 160, 180, 190}  # the results of the six orders
+def test_the_simple_version_keeps_one_order_but_pays_twice_after_a_lost_reply(lesson):
+    first, *others = lesson.value("list(calm.values())")
+    assert sorted(first[1]) == ["interest", "rent", "salary"]
+    assert others == [first, first]
+    assert lesson.value("list(retried.values())") == [[40, ["rent", "rent"]]] * 3
+
+
+def test_all_regions_deliver_one_sequence_although_the_leader_and_a_primary_are_killed(lesson):
+    first, *others = lesson.value("list(histories.values())")
+    assert others == [first, first]
+    assert sorted(first) == sorted(lesson.value("sent"))
+    assert lesson.value("len({region for _, region in seen.leaders if region})") > 1
+    served = lesson.value("seen.served")
+    assert served
+    assert lesson.value("victims")[1].removesuffix("-primary") not in served
+    assert f"All regions delivered all {len(first)} messages once, in the same order" in lesson.shows("killed")
+    assert lesson.has_figure("killed")
+
+
+def test_all_regions_decide_on_one_proposal(lesson):
+    [decision] = set(lesson.value("decisions"))
+    assert decision in {"pizza", "sushi", "curry"}
+
+
+def test_a_command_that_reads_the_clock_makes_the_regions_differ(lesson):
     assert lesson.value("len(set(audited.values()))") == 3
 
 
-def test_no_region_is_faster_than_the_formula(lesson: Lesson) -> None:
-    assert lesson.value("bool((latency['computed'] <= latency['measured'] + 1).all())") is True
+def test_no_broadcast_is_faster_than_its_distance(lesson):
+    assert lesson.value("bool((latency['distance'] <= latency['measured'] + 1).all())") is True
 
 
-def test_all_three_writers_are_valid_and_more_appends_in_flight_multiply_the_rate(lesson: Lesson) -> None:
-    assert lesson.value("[run.verdict.valid for run in [*runs.values(), *deep.values()]]") == [True] * 5
-    assert lesson.value("factor") > 10
-    assert lesson.has_figure("runs")
-    assert lesson.has_figure("batches")
+def test_batches_help_many_clients(lesson):
+    assert lesson.value("float(gain[16])") > 1.5  # about 6 on a quiet machine
 
 
-def test_right_answers_are_green(exercise: Lesson) -> None:
-    assert exercise.answer("latency", exercise.solution("latency")).startswith("GREEN")
-    assert exercise.answer("latency", BY_QUORUMS).startswith("GREEN")
+def test_the_model_solution_is_green(exercise):
+    assert exercise.answer("broadcast", exercise.solution("broadcast")).startswith("GREEN")
 
 
+@further
+def test_an_answer_of_another_design_is_green(exercise):
+    assert exercise.answer("broadcast", BY_TRANSACTION_AND_KEY).startswith("GREEN")
+
+
+def test_a_red_result_shows_the_deliveries_and_the_calls(exercise):
+    result = exercise.mistake("broadcast", "earlier.rowcount == 0", "True")
+    assert re.match(r"RED: Integrity is broken: (\S+) has delivered 'rent' 2 times.*\1: rent, rent", result, re.DOTALL)
+    assert "The reply of zk.create('/log/entry-') is lost" in result
+    assert result.count('Postgres gets "update account set balance = balance - 30') == 2
+
+
+def test_a_record_that_commits_before_its_command_breaks_agreement_in_a_crash(exercise):
+    answer = BY_TRANSACTION_AND_KEY.replace(
+        "if cursor.rowcount:", "connection.commit()\n            if cursor.rowcount:"
+    )
+    undo = """
+                except psycopg.OperationalError:
+                    connection.rollback()
+                    cursor.execute("delete from delivered where position = %s", [int(name[1:])])
+                    connection.commit()
+                    raise"""
+    result = exercise.answer("broadcast", answer.replace('to command")', f'to command"){undo}'))
+    assert re.match(r'RED: Agreement.*a deliverer crashes.*gets "commit".\n[^\n]* crashes', result, re.DOTALL)
+
+
+@further
 @pytest.mark.parametrize(
-    ("part", "instead", "reason"),
+    ("changes", "reason"),
     [
-        ("trips[needed - 1]", "trips[-1]", "is 190.0 ms, it should be 80 ms"),
-        ("2 * delay(region, leader)", "delay(region, leader)", "to the leader and back takes 80 ms"),
-        (" if other != leader", "", "is 0.0 ms, it should be 80 ms"),
+        ({"[message_id, command]": "[command, command]"}, "Validity.*a second 'rent'"),
+        ({"sequence=True": "sequence=True, ephemeral=True"}, "Validity.*loses its ZooKeeper session"),
+        ({"range(done, len(names))": "reversed(range(done, len(names)))"}, "Total order.*nothing fails"),
+        ({"zk.create(": "zk.create_async("}, "Validity.*The request of zk.create"),
+        ({"suppress(IntegrityError)": "suppress()"}, "Validity.*fails each time, with CheckViolation"),
+        ({"suppress(IntegrityError)": "suppress(Exception)"}, "Agreement.*It raises DiskFull"),
+        ({'zk.sync("/log")': ""}, "Agreement|Validity"),
+        ({LOCK: "", "(%s, %s)": "(%s, %s) on conflict do nothing"}, "Integrity.*two deliverers"),
     ],
 )
-def test_a_typical_mistake_is_red_for_its_reason(exercise: Lesson, part: str, instead: str, reason: str) -> None:
-    assert re.match(f"RED.*{reason}", exercise.mistake("latency", part, instead))
+def test_a_typical_mistake_is_red_for_its_reason(exercise, changes, reason):
+    answer = exercise.solution("broadcast")
+    for part, instead in changes.items():
+        assert part in answer
+        answer = answer.replace(part, instead)
+    assert re.match(f"RED: ({reason})", exercise.answer("broadcast", answer), re.DOTALL)

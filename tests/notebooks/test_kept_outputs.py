@@ -19,7 +19,9 @@ LESSONS = sorted(NOTEBOOKS.glob("[0-9]-*/*.ipynb"))
 START = NOTEBOOKS / "README.md"
 ANSWERS = NOTEBOOKS / "solutions/answers.md"
 #: The solutions of exercises that only the released versions of a lesson have.
-REPLACED = {NOTEBOOKS / f"solutions/{name}.py" for name in ("05-common", "05-early", "06-anomaly", "14-truncate")}
+REPLACED = {
+    NOTEBOOKS / f"solutions/{name}.py" for name in ("05-common", "05-early", "06-anomaly", "13-latency", "14-truncate")
+}
 each_lesson = pytest.mark.parametrize("path", LESSONS, ids=lambda path: path.stem)
 
 

@@ -22,6 +22,11 @@ def test_an_own_anomaly_of_lesson_06_is_still_checked(running_cluster):
     assert "nothing went wrong" in checks.anomaly(lab, **mine | {"bob": "select"}).text
 
 
+def test_the_latency_of_lesson_13_is_still_checked():
+    assert checks.least_latency(model("13-latency", "least_ms")).passed
+    assert "it should be 80 ms" in checks.least_latency(lambda region, leader, regions, delay: 190).text
+
+
 def test_the_truncation_of_lesson_14_is_still_checked():
     assert checks.truncation(model("14-truncate", "safe_to_truncate")).passed
     by_primaries = checks.truncation(lambda reports, epochs: min(report[2] for report in reports))

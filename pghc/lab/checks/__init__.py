@@ -4,6 +4,7 @@
 """
 
 from pghc.lab._raft.servers import raft_servers
+from pghc.lab.checks._broadcast.cases import total_order_broadcast
 from pghc.lab.checks._causal_order import causal_delivery
 from pghc.lab.checks._decision import commit_decision
 from pghc.lab.checks._least_order import least_order, unordered_like
@@ -56,6 +57,7 @@ __all__ = [
     "replica_read",
     "retries",
     "take_number",
+    "total_order_broadcast",
     "unordered_like",
     "vector_clocks",
     "visible",

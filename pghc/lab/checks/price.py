@@ -1,4 +1,4 @@
-"""The check of lesson 13: the reader's formula for the latency of ZooKeeper."""
+"""The check of earlier versions of lesson 13: the reader's formula for the latency of ZooKeeper."""
 
 from __future__ import annotations
 

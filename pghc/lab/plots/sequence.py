@@ -24,7 +24,7 @@ def sequence(regions: Sequence[str], seen: Observation, fault: str) -> Plot:
     plot = Plot(9, 4.4)
     strip, axes = plot.subplots(2, sharex=True, height_ratios=[1, 9])
     end = max([seen.ended, *(each.seconds for each in seen.given)])
-    _leaders(strip, regions, seen.leaders, end)
+    _draw_leaders(strip, regions, seen.leaders, end)
     shade(axes, [(seen.began, seen.ended, fault)])
     for index, region in enumerate(regions):
         given = [each for each in seen.given if each.region == region]
@@ -50,7 +50,7 @@ def sequence(regions: Sequence[str], seen: Observation, fault: str) -> Plot:
     return plot.state(f"{fault}: {'; '.join(said)}", f"{len(seen.given)} numbers over time. Leader: {leaders}")
 
 
-def _leaders(axes: Axes, regions: Sequence[str], leaders: Sequence[tuple[float, str | None]], end: float) -> None:
+def _draw_leaders(axes: Axes, regions: Sequence[str], leaders: Sequence[tuple[float, str | None]], end: float) -> None:
     for (first, region), (last, _) in pairwise([*leaders, (end, None)]):
         colour = COLOURS[regions.index(region)] if region else "white"
         axes.axvspan(first, last, color=colour, alpha=0.35, linewidth=0)

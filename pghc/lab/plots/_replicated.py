@@ -1,0 +1,72 @@
+"""The messages that each region has delivered during a fault: how many over time, and in which order."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from matplotlib.axes import Axes
+from matplotlib.ticker import MaxNLocator
+
+from pghc.lab._broadcast_properties import Delivered, first_broken
+from pghc.lab.colours import COLOURS, GREY, INK, MARKERS
+from pghc.lab.election import Observation
+from pghc.lab.plots._marks import legend_below
+from pghc.lab.plots.base import Plot, bare, shade
+from pghc.lab.plots.sequence import _draw_leaders
+
+
+def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: Delivered) -> Plot:
+    """The leader, each region's count over time, and each region's sequence. The title is the verdict."""
+    regions = list(delivered)
+    plot = Plot(9, 5.6)
+    leaders, counts, sequences = plot.subplots(3, height_ratios=[1, 9, 3])
+    end = max([seen.ended, *(each.seconds for each in seen.given)])
+    leaders.sharex(counts)
+    leaders.tick_params(labelbottom=False)
+    _draw_leaders(leaders, regions, seen.leaders, end)
+    shade(counts, [(seen.began, seen.ended, fault)])
+    _draw_counts(counts, regions, seen)
+    counts.set_xlim(0, 1.02 * end)
+    _draw_sequences(sequences, delivered)
+    legend_below(plot, ncols=len(regions) + 1)
+
+    broken = first_broken(sent, sent, delivered, regions)
+    heading = str(broken) if broken else f"All regions delivered all {len(sent)} messages once, in the same order"
+    totals = ", ".join(f"{region} {len(messages)}" for region, messages in delivered.items())
+    terms = ", then ".join(region or "none" for _, region in seen.leaders)
+    return plot.state(heading, f"Fault: {fault}. Delivered: {totals}. Leader: {terms}")
+
+
+def _draw_counts(axes: Axes, regions: Sequence[str], seen: Observation) -> None:
+    for index, region in enumerate(regions):
+        given = [each for each in seen.given if each.region == region]
+        times = [each.seconds for each in given]
+        numbers = [each.number for each in given]
+        axes.step(times, numbers, where="post", color=COLOURS[index], marker=MARKERS[index], markersize=3, label=region)
+    axes.set_xlabel("seconds", fontsize=9)
+    axes.set_ylabel("delivered messages", fontsize=9)
+    axes.yaxis.set_major_locator(MaxNLocator(integer=True))
+    bare(axes, left=True)
+
+
+def _draw_sequences(axes: Axes, delivered: Delivered) -> None:
+    """One row of stripes per region. A cross marks the first place at which a row differs from the top row."""
+    regions = list(delivered)
+    top = delivered[regions[0]]
+    for row, messages in enumerate(delivered.values()):
+        colours = [_colour_of_sender(name, regions) for name in messages]
+        axes.bar(range(1, len(messages) + 1), 0.8, width=1, bottom=row - 0.4, color=colours)
+        for place, (name, above) in enumerate(zip(messages, top, strict=False), 1):
+            if name != above:
+                axes.plot(place, row, "X", color="white", markeredgecolor=INK, markersize=11)
+                break
+    axes.set_yticks(range(len(regions)), [f"in {region}" for region in regions])
+    axes.invert_yaxis()
+    axes.margins(x=0)
+    axes.set_xlabel("the messages in the order of delivery, each in the colour of its sender", fontsize=9)
+    bare(axes)
+
+
+def _colour_of_sender(name: str, regions: Sequence[str]) -> str:
+    senders = [region for region in regions if name.startswith(region)]
+    return COLOURS[regions.index(max(senders, key=len))] if senders else GREY

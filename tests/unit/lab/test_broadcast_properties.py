@@ -1,0 +1,33 @@
+"""The verdict on total-order broadcast names the broken property, in lesson 13's check and in its figure."""
+
+import pytest
+
+from pghc.lab._broadcast_properties import first_broken
+from pghc.lab.election import Given, Observation
+from pghc.lab.plots._replicated import replicated
+
+
+@pytest.mark.parametrize(
+    ("us", "eu", "heading"),
+    [
+        ("ab", "ab", "All regions delivered all 2 messages once, in the same order"),
+        ("aab", "aab", "Integrity is broken: us has delivered 'a' 2 times"),
+        ("ab", "abx", "Integrity is broken: eu has delivered 'x', which no client has sent"),
+        ("a", "a", "Validity is broken: the broadcast of 'b' has returned, but us has not delivered it"),
+        ("ab", "", "Agreement is broken: us has delivered 'a', but eu has not"),
+        ("ab", "ba", "Total order is broken: message 1 is 'a' in us, but 'b' in eu"),
+    ],
+)
+def test_the_title_of_the_figure_is_the_verdict(us, eu, heading):
+    seen = Observation([Given("us", 0.5, 1)], [(0.0, "eu")], began=1, in_force=1, ended=2)
+    assert replicated(seen, "a fault", ["a", "b"], {"us": list(us), "eu": list(eu)}).heading == heading
+
+
+def test_a_region_may_lag_until_it_has_caught_up():
+    assert first_broken("ab", "ab", {"us": "ab", "eu": "a"}, ["us"]) is None
+
+
+def test_a_message_without_an_acknowledgement_is_delivered_everywhere_or_nowhere():
+    assert first_broken("ab", "a", {"us": "a", "eu": "a"}, ["us", "eu"]) is None
+    assert first_broken("ab", "a", {"us": "ab", "eu": "ab"}, ["us", "eu"]) is None
+    assert first_broken("ab", "a", {"us": "ab", "eu": "a"}, ["us", "eu"]).name == "Agreement"
