@@ -10,8 +10,8 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.patches import Patch, Rectangle
 
+from pghc.lab._raft.entries import Entry
 from pghc.lab._raft.moments import Moment, Shown
-from pghc.lab._raft.rules import Entry
 from pghc.lab.colours import GREY, INK, RED
 from pghc.lab.plots._marks import legend_below
 from pghc.lab.plots.base import Plot

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from pghc.lab._raft.rules import Entry, Log, show
+from pghc.lab._raft.entries import Entry, Log, show
 
 
 class Shown(NamedTuple):

@@ -3,19 +3,19 @@
 `raft_servers` is the exception: it tries the answers of lessons 15 and 16, and the project, in running processes.
 """
 
-from pghc.lab._raft.servers import raft_servers
+from pghc.lab._raft.processes.servers import raft_servers
 from pghc.lab.checks._broadcast.cases import total_order_broadcast
 from pghc.lab.checks._causal_order import causal_delivery
-from pghc.lab.checks._decision import commit_decision
-from pghc.lab.checks._least_order import least_order, unordered_like
-from pghc.lab.checks._linearizability import linearizability
-from pghc.lab.checks._logged_payments import logged_payments
-from pghc.lab.checks._ordered_write import ordered_write
-from pghc.lab.checks._project import raft_project
-from pghc.lab.checks._quorum_read import quorum_read
-from pghc.lab.checks._raft import raft_commit, raft_receive, raft_search, raft_vote
-from pghc.lab.checks._recovery import commit_recovery
-from pghc.lab.checks._simulation import raft_simulation
+from pghc.lab.checks._kubernetes import ordered_write
+from pghc.lab.checks._lost_disks import logged_payments
+from pghc.lab.checks._many_masters import least_order, unordered_like
+from pghc.lab.checks._quorums.linearizability import linearizability
+from pghc.lab.checks._quorums.read import quorum_read
+from pghc.lab.checks._raft.project import raft_project
+from pghc.lab.checks._raft.rules import raft_commit, raft_receive, raft_search, raft_vote
+from pghc.lab.checks._raft.simulation import raft_simulation
+from pghc.lab.checks._two_phase_commit.decision import commit_decision
+from pghc.lab.checks._two_phase_commit.recovery import commit_recovery
 from pghc.lab.checks.capstone import independent_writer
 from pghc.lab.checks.causality import visible
 from pghc.lab.checks.chain import append, wrong_entries

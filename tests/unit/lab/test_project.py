@@ -8,7 +8,7 @@ import pytest
 
 from pghc import checks
 from pghc.errors import BadInput
-from pghc.lab.checks._project import STAGES
+from pghc.lab.checks._raft.project import STAGES
 from tests.helpers import ROOT, raft_election, raft_mistakes
 from tests.helpers.raft_lesson import source
 from tests.helpers.raft_project import Server

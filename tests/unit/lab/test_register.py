@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from pghc.lab._register import Call, contradicting_reads, linearization
-from pghc.lab.checks._linearizability import generated, random_history
+from pghc.lab.checks._quorums.linearizability import generated, random_history
 from pghc.lab.colours import RED
 from pghc.lab.plots._histories import histories
 from tests.helpers import ROOT

@@ -14,9 +14,9 @@ import pytest
 from pghc import checks
 from pghc.errors import BadInput
 from pghc.lab._course import endless_loops
-from pghc.lab._raft.judge import Broken, Judge
-from pghc.lab._raft.simulation import Simulation, take
-from pghc.lab._raft.steps import _Duel, _Rematch, random_steps
+from pghc.lab._raft.simulation.judge import Broken, Judge
+from pghc.lab._raft.simulation.playing import Simulation, take
+from pghc.lab._raft.simulation.steps import _Duel, _Rematch, random_steps
 from tests.helpers import ROOT
 from tests.helpers import raft_mistakes as mistakes
 from tests.helpers.raft_lesson import cells, source
@@ -202,7 +202,7 @@ def test_a_slip_is_explained(raft, monkeypatch, part, instead, said):
 
 
 def test_only_a_server_that_never_rests_reaches_the_limit_of_a_step(raft, monkeypatch):
-    monkeypatch.setattr("pghc.lab._raft.world.CALLS_PER_STEP", 2000)  # the shrinker reaches it many times
+    monkeypatch.setattr("pghc.lab._raft.simulation.world.CALLS_PER_STEP", 2000)  # the shrinker reaches it many times
     assert checks.raft_simulation(raft()["Server"], runs=20).passed
     restless = raft("self.alarm = self.clock.now() + 0.2", "pass")["Server"]
     result = checks.raft_simulation(restless, runs=20)

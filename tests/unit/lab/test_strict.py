@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from pghc import checks
-from pghc.lab._raft.invariants import Invariants
-from pghc.lab._raft.judge import Broken
-from pghc.lab._raft.layout import Layout, layout_of
+from pghc.lab._raft.simulation.invariants import Invariants
+from pghc.lab._raft.simulation.judge import Broken
+from pghc.lab._raft.simulation.layout import Layout, layout_of
 from tests.helpers import raft_mistakes as mistakes
 from tests.helpers import raft_project
 from tests.helpers.raft_snapshots import Snapshotting

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from pghc.lab._raft.invariants import Invariants
-from pghc.lab._raft.judge import Broken
-from pghc.lab._raft.layout import IN_SNAPSHOT, Layout
+from pghc.lab._raft.entries import Entry, Log, show
 from pghc.lab._raft.moments import Shown
-from pghc.lab._raft.recording import Call
-from pghc.lab._raft.rules import Entry, Log, show
-from pghc.lab._raft.world import CLIENT
+from pghc.lab._raft.simulation.invariants import Invariants
+from pghc.lab._raft.simulation.judge import Broken
+from pghc.lab._raft.simulation.layout import IN_SNAPSHOT, Layout
+from pghc.lab._raft.simulation.recording import Call
+from pghc.lab._raft.simulation.world import CLIENT
 
 
 class Examiner:

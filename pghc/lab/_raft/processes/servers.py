@@ -22,13 +22,13 @@ from pghc.lab._course.checking import unwritten
 from pghc.lab._course.versions import newest
 from pghc.lab._course.versions.files import folder_of, own_modules
 from pghc.lab._notebook.time_limits import in_thread
-from pghc.lab._raft.child import Code, Job
-from pghc.lab._raft.client import Client
+from pghc.lab._raft.entries import BLANK, Entry, Log
 from pghc.lab._raft.moments import Moment, Shown, loss
-from pghc.lab._raft.network import Endpoint, Network
-from pghc.lab._raft.process import PATIENCE_SECONDS, Process, Report
-from pghc.lab._raft.rules import BLANK, Entry, Log
-from pghc.lab._raft.writers import Writers
+from pghc.lab._raft.processes.child import Code, Job
+from pghc.lab._raft.processes.client import Client
+from pghc.lab._raft.processes.network import Endpoint, Network
+from pghc.lab._raft.processes.process import PATIENCE_SECONDS, Process, Report
+from pghc.lab._raft.processes.writers import Writers
 from pghc.lab.database import Database
 from pghc.plumbing._lifetime import polls
 

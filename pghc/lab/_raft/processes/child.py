@@ -1,4 +1,4 @@
-"""``python -m pghc.lab._raft.child``: the process of one server. It calls the lesson's class, one event at a time.
+"""The process of one server, started with ``python -m``. It calls the lesson's class, one event at a time.
 
 Its parent sends a `Job`, and then orders: ("message", sender, text), ("alarm",) and ("report",). It sends back
 ("message", receiver, text), ("report", state) and ("error", text). It opens no port.

@@ -9,13 +9,13 @@ from typing import Any, NamedTuple
 from pghc.errors import BadInput
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Result, Wrong, checker
-from pghc.lab._raft.invariants import VOTES, Invariants, unchecked
-from pghc.lab._raft.judge import Broken, Rule
-from pghc.lab._raft.layout import Layout, layout_of
-from pghc.lab._raft.simulation import Simulation
-from pghc.lab._raft.steps import Step
-from pghc.lab._raft.trial import Trial, explained
-from pghc.lab.checks._simulation import RUNS
+from pghc.lab._raft.simulation.invariants import VOTES, Invariants, unchecked
+from pghc.lab._raft.simulation.judge import Broken, Rule
+from pghc.lab._raft.simulation.layout import Layout, layout_of
+from pghc.lab._raft.simulation.playing import Simulation
+from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.trial import Trial, explained
+from pghc.lab.checks._raft.simulation import RUNS
 
 #: In the last stage, a log may keep this many committed entries.
 KEPT_ENTRIES = 2

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from itertools import combinations
 
 from pghc.errors import raised
-from pghc.lab._raft.judge import Broken, Invariant, Judge, Rule
-from pghc.lab._raft.steps import Step
-from pghc.lab._raft.world import World
+from pghc.lab._raft.simulation.judge import Broken, Invariant, Judge, Rule
+from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.world import World
 
 #: In a longer run, there are too many pairs of steps to try.
 _PAIRS_UP_TO = 24

@@ -6,15 +6,15 @@ from functools import partial
 from textwrap import shorten
 from typing import Any
 
-from pghc.lab._raft.damage import Examiner
-from pghc.lab._raft.judge import Broken
-from pghc.lab._raft.layout import Layout
 from pghc.lab._raft.moments import Moment
-from pghc.lab._raft.recording import Call, RecordingWorld
-from pghc.lab._raft.simulation import Simulation
-from pghc.lab._raft.steps import Step
-from pghc.lab._raft.trace import Trace
-from pghc.lab._raft.world import CLIENT, World
+from pghc.lab._raft.simulation.damage import Examiner
+from pghc.lab._raft.simulation.judge import Broken
+from pghc.lab._raft.simulation.layout import Layout
+from pghc.lab._raft.simulation.playing import Simulation
+from pghc.lab._raft.simulation.recording import Call, RecordingWorld
+from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.trace import Trace
+from pghc.lab._raft.simulation.world import CLIENT, World
 
 #: A panel has room for a title with this many characters.
 _CHARACTERS = 160

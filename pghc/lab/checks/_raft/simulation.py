@@ -8,11 +8,11 @@ from functools import partial
 
 from pghc.errors import BadInput
 from pghc.lab._course.checking import Result, _attempt, checker
-from pghc.lab._raft.invariants import COMMITS, LOGS, TERMS, VOTES, Invariants, unchecked
-from pghc.lab._raft.judge import Invariant
-from pghc.lab._raft.layout import Layout, layout_of
-from pghc.lab._raft.trial import Trial
-from pghc.lab._raft.world import NAMES
+from pghc.lab._raft.simulation.invariants import COMMITS, LOGS, TERMS, VOTES, Invariants, unchecked
+from pghc.lab._raft.simulation.judge import Invariant
+from pghc.lab._raft.simulation.layout import Layout, layout_of
+from pghc.lab._raft.simulation.trial import Trial
+from pghc.lab._raft.simulation.world import NAMES
 
 SIZES = range(3, len(NAMES) + 1)
 RUNS = 3000

@@ -12,7 +12,7 @@ from pghc.cluster.connections import Connection
 from pghc.lab._course.checking import checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.trial import LOSSES, Trial, interruptions
-from pghc.lab.checks._transfers import BALANCE, DECIDED, STEPS, VOTED, Transfer, create_accounts
+from pghc.lab.checks._two_phase_commit.transfers import BALANCE, DECIDED, STEPS, VOTED, Transfer, create_accounts
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 

@@ -12,9 +12,10 @@ from itertools import combinations_with_replacement, product
 
 from pghc.lab._course.captured_prints import one_case
 from pghc.lab._course.checking import Wrong
-from pghc.lab._raft import rules as raft
-from pghc.lab._raft.rules import BLANK, Entry, Log, Rules, entry, given, last_term, on_quorum, show
-from pghc.lab._raft.search import TERMS
+from pghc.lab._raft.entries import BLANK, Entry, Log, show
+from pghc.lab._raft.search import rules as raft
+from pghc.lab._raft.search.rules import Rules, entry, given, last_term, on_quorum
+from pghc.lab._raft.search.runs import TERMS
 
 LONGEST = 4
 

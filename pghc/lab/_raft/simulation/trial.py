@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong
 from pghc.lab._course.endless_loops import Endless, stopping_endless
-from pghc.lab._raft.judge import INVARIANT, Broken, Invariant, Rule
-from pghc.lab._raft.layout import Layout, layout_of
-from pghc.lab._raft.simulation import Simulation
-from pghc.lab._raft.steps import Step, random_steps
-from pghc.lab._raft.story import Story
-from pghc.lab._raft.trace import Trace
-from pghc.lab._raft.world import CLIENT, NAMES, World
+from pghc.lab._raft.simulation.judge import INVARIANT, Broken, Invariant, Rule
+from pghc.lab._raft.simulation.layout import Layout, layout_of
+from pghc.lab._raft.simulation.playing import Simulation
+from pghc.lab._raft.simulation.steps import Step, random_steps
+from pghc.lab._raft.simulation.story import Story
+from pghc.lab._raft.simulation.trace import Trace
+from pghc.lab._raft.simulation.world import CLIENT, NAMES, World
 
 Run = tuple[Simulation, list[Step]]
 

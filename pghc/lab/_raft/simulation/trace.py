@@ -7,12 +7,12 @@ from html import escape
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from pghc.lab._raft.describing import Row, row_of
+from pghc.lab._raft.simulation.describing import Row, row_of
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from pghc.lab._raft.recording import Call
+    from pghc.lab._raft.simulation.recording import Call
 
 COLUMNS = ("step", "server", "time", "event", "sender", "message", "changed", "loaded", "saved", "sent", "printed")
 #: A step shows this many of its first calls, and of its last. The DataFrame has all.

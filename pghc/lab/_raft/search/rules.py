@@ -8,13 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache
-from itertools import groupby
 from numbers import Integral
-from typing import NamedTuple
 
 from pghc.errors import raised
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong
+from pghc.lab._raft.entries import BLANK, Entry, Log, show
 
 #: The requests of each term, by position. They are not in alphabetical order, so that no rule can rely on that.
 _REQUESTS = (
@@ -23,16 +22,7 @@ _REQUESTS = (
     ("water", "cocoa", "lassi", "chai"),
     ("soda", "tonic", "kefir", "punch"),
 )
-#: In place of the request None, in messages and figures.
-BLANK = "no-op"
 
-
-class Entry(NamedTuple):
-    term: int
-    request: str
-
-
-Log = tuple[Entry, ...]
 Answer = Callable[..., object]
 
 
@@ -88,16 +78,6 @@ def readers(may_vote: Answer | None = None, receive: Answer | None = None, commi
 def remembering(rules: Rules) -> Rules:
     """The same rules, but each is asked only once for an input."""
     return Rules(cache(rules.may_vote), cache(rules.receive), cache(rules.committed))
-
-
-def show(log: Log) -> str:
-    """A log in a message, such as "[tea (term 1), coffee (term 2)]"."""
-    parts = []
-    for (term, request), equal in groupby(log):
-        count = len(list(equal))
-        times = f"{count} × " if count > 1 else ""
-        parts.append(f"{times}{request} (term {term})" if request else f"{count} in a snapshot")
-    return f"[{', '.join(parts)}]"
 
 
 def given(**arguments: object) -> str:

@@ -7,8 +7,8 @@ from random import Random
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.trial import with_steps
-from pghc.lab.checks._quorum_schedules import Read, Run, Step, random_schedule
-from pghc.lab.checks._quorum_servers import Servers
+from pghc.lab.checks._quorums.copies import Servers
+from pghc.lab.checks._quorums.schedules import Read, Run, Step, random_schedule
 from pghc.lab.lab import Lab
 from pghc.lab.plots._histories import histories
 

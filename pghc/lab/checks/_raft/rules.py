@@ -10,10 +10,10 @@ from dataclasses import dataclass
 
 from pghc.lab._course.captured_prints import one_case
 from pghc.lab._course.checking import Result, Wrong, _attempt, checker
-from pghc.lab._raft import compare
 from pghc.lab._raft.moments import Moment, Shown, loss
-from pghc.lab._raft.rules import Answer, Rules, readers, remembering
-from pghc.lab._raft.search import ENTRIES, NAMES, TERMS, Searched, ask_again, newest_leader, search
+from pghc.lab._raft.search import compare
+from pghc.lab._raft.search.rules import Answer, Rules, readers, remembering
+from pghc.lab._raft.search.runs import ENTRIES, NAMES, TERMS, Searched, ask_again, newest_leader, search
 
 
 @dataclass(frozen=True, repr=False)

@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from pghc.lab._raft.attributes import attributes_of
-from pghc.lab._raft.judge import Judge
+from pghc.lab._raft.entries import BLANK, Entry, Log
 from pghc.lab._raft.moments import Shown
-from pghc.lab._raft.rules import BLANK, Entry, Log
-from pghc.lab._raft.world import NAMES, World, is_request
+from pghc.lab._raft.simulation.judge import Judge
+from pghc.lab._raft.simulation.world import NAMES, World, is_request
 
 #: Takes the place of each entry that a snapshot has replaced.
 IN_SNAPSHOT = Entry(0, "")

@@ -7,7 +7,7 @@ from itertools import permutations
 from typing import Any
 
 from pghc.lab._raft.devices import Clock, MemoryDisk, from_json, to_json
-from pghc.lab._raft.judge import Broken, Judge
+from pghc.lab._raft.simulation.judge import Broken, Judge
 
 NAMES = "ABCDEFG"
 CLIENT = "client"

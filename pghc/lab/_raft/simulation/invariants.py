@@ -8,9 +8,9 @@ from __future__ import annotations
 from copy import copy
 from typing import Any, NamedTuple
 
-from pghc.lab._raft.judge import Broken, Rule
-from pghc.lab._raft.layout import IN_SNAPSHOT, Layout, vote_of
-from pghc.lab._raft.rules import Entry, Log, show
+from pghc.lab._raft.entries import Entry, Log, show
+from pghc.lab._raft.simulation.judge import Broken, Rule
+from pghc.lab._raft.simulation.layout import IN_SNAPSHOT, Layout, vote_of
 
 TERMS = "a term never falls"
 VOTES = "a vote lasts for its term"

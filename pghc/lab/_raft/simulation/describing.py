@@ -6,7 +6,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from pghc.lab._course.captured_prints import excerpt
-from pghc.lab._raft.recording import UNSET, Call, Message
+from pghc.lab._raft.simulation.recording import UNSET, Call, Message
 
 #: A longer value loses its middle.
 _CHARACTERS = 400

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from pghc.errors import BadInput
 from pghc.lab._notebook.time_limits import in_thread
-from pghc.lab._raft.child import Job
-from pghc.lab._raft.network import Endpoint, Network
+from pghc.lab._raft.processes.child import Job
+from pghc.lab._raft.processes.network import Endpoint, Network
 from pghc.plumbing._lifetime import polls
 from pghc.workload.channel import started
 
@@ -36,7 +36,7 @@ class Process:
         self._reports: SimpleQueue[Report] = SimpleQueue()
         self._asking = threading.Lock()
         self._life = ExitStack()
-        self._channel = self._life.enter_context(started("pghc.lab._raft.child"))
+        self._channel = self._life.enter_context(started("pghc.lab._raft.processes.child"))
         self._channel.send(tuple(job))
         self.error = ""
         network.attach(job.name, Endpoint(job.name, lambda sender, text: self._channel.send(("message", sender, text))))

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from pghc.errors import raised
 from pghc.lab._register import Call, explanation, linearization
-from pghc.lab.checks._quorum_servers import Failure, Row, Servers
+from pghc.lab.checks._quorums.copies import Failure, Row, Servers
 
 Read = Callable[[Callable[..., list[Row | None]]], object]
 

@@ -10,8 +10,8 @@ from typing import Any
 
 from pghc.lab._course.captured_prints import new_case, printed
 from pghc.lab._raft.attributes import state_of
-from pghc.lab._raft.judge import Broken
-from pghc.lab._raft.world import World
+from pghc.lab._raft.simulation.judge import Broken
+from pghc.lab._raft.simulation.world import World
 
 Message = dict[str, Any]
 #: The old value of a new attribute, and the new value of one that is gone.

@@ -16,7 +16,8 @@ from dataclasses import dataclass
 from itertools import permutations
 from typing import NamedTuple
 
-from pghc.lab._raft.rules import Log, Rules, entry, last_term
+from pghc.lab._raft.entries import Log
+from pghc.lab._raft.search.rules import Rules, entry, last_term
 
 NAMES = "ABC"
 TERMS = 4

@@ -1,0 +1,1 @@
+"""The checks of lesson 18: `decision` and `recovery`. The second one interrupts `transfers`."""
