@@ -6,12 +6,13 @@ class Server:
 
     The checks read these attributes after each call:
 
-    role            "follower", "candidate" or "leader"
+    role            "follower", "candidate" or "leader", or a member of an enum with these names
     term            the paper's currentTerm, at first 0
     voted_for       votedFor: the name of a server, or None
     alarm           the time on the clock at which `on_alarm` is due
     log             from stage 2: a list of entries {"term": 1, "request": "tea"}, at first empty.
-                    The entry with the paper's index 1 is log[0]. An entry without a request has None
+                    The entry with the paper's index 1 is log[0]. An entry without a request has None.
+                    An entry may also be a dataclass with these fields
     commit          from stage 2: commitIndex, at first 0
     snapshot_index  from stage 6: lastIncludedIndex, at first 0. The entry with the next index is then log[0]
     """
@@ -32,6 +33,6 @@ class Server:
         """The clock has reached `alarm`. Set `alarm` to a later time."""
         raise NotImplementedError
 
-    def on_message(self, sender, kind, term, **content):
+    def on_message(self, sender, /, kind, term, **content):
         """A message of a client, or of another server. The keys of its dictionary are the arguments."""
         raise NotImplementedError

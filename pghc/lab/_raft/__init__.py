@@ -5,6 +5,8 @@
 ``simulation``    lesson 16 and the project: a whole server under the faults of many seeds
 ``processes``     the same server in three real processes
 ``entries``       the entries of a log
+``state``         reads a reader's server as plain data
+``answers``       which of its messages answer a client
 ``attributes``    copies the attributes of a reader's object
 ``devices``       the disks and the clock of a server
 ``moments``       what a figure shows of the servers

@@ -23,7 +23,7 @@ def attributes_of(holder: object) -> dict[str, Any]:
     return {name: value for name, value in found.items() if not _is_device(value)}
 
 
-def state_of(server: object) -> dict[str, object]:
+def copy_attributes(server: object) -> dict[str, object]:
     """A copy of each attribute. An inner object becomes a dictionary."""
     return {name: _plain(value, (server,)) for name, value in attributes_of(server).items()}
 

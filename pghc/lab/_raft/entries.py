@@ -16,6 +16,16 @@ class Entry(NamedTuple):
 
 Log = tuple[Entry, ...]
 
+#: Takes the place of an entry in a snapshot, if no server was seen with it.
+IN_SNAPSHOT = Entry(0, "")
+
+
+def lacks(log: Log, position: int, entry: Entry) -> bool:
+    """Whether ``log`` certainly does not have this entry at this position, which counts from 1."""
+    if len(log) < position:
+        return True
+    return IN_SNAPSHOT not in (entry, log[position - 1]) and log[position - 1] != entry
+
 
 def show(log: Log) -> str:
     """A log in a message, such as "[tea (term 1), coffee (term 2)]"."""

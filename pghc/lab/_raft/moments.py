@@ -14,6 +14,7 @@ class Shown(NamedTuple):
     term: int
     log: Log
     vote: str | None = None
+    dropped: int = 0  # a snapshot has replaced so many entries of the log
 
     @property
     def state(self) -> str:

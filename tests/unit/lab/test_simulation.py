@@ -15,8 +15,8 @@ from pghc import checks
 from pghc.errors import BadInput
 from pghc.lab._course import endless_loops
 from pghc.lab._raft.simulation.judge import Broken, Judge
-from pghc.lab._raft.simulation.playing import Simulation, take
-from pghc.lab._raft.simulation.steps import _Duel, _Rematch, random_steps
+from pghc.lab._raft.simulation.playing import Simulation, shrink, take
+from pghc.lab._raft.simulation.random_runs import _Duel, _Rematch, random_steps
 from tests.helpers import ROOT
 from tests.helpers import raft_mistakes as mistakes
 from tests.helpers.raft_lesson import cells, source
@@ -176,7 +176,7 @@ def test_a_shrunk_run_needs_each_of_its_steps(raft):
     runs = ((Simulation(hasty, "ABC", seed, None), random_steps(seed, "ABC", reads=False)) for seed in range(100))
     simulation, steps = next(run for run in runs if run[0].play(run[1]))
     kind = simulation.play(steps).kind
-    steps = simulation.shrink(steps, kind)
+    steps = shrink(simulation.play, steps, kind)
     assert simulation.play(steps).kind == kind
     for index in range(len(steps)):
         assert kind not in str(simulation.play(steps[:index] + steps[index + 1 :]))
@@ -201,12 +201,12 @@ def test_a_slip_is_explained(raft, monkeypatch, part, instead, said):
     assert re.search(said, result.text), result
 
 
-def test_only_a_server_that_never_rests_reaches_the_limit_of_a_step(raft, monkeypatch):
-    monkeypatch.setattr("pghc.lab._raft.simulation.world.CALLS_PER_STEP", 2000)  # the shrinker reaches it many times
+def test_only_a_server_that_never_rests_reaches_the_limit_of_a_step(raft):
     assert checks.raft_simulation(raft()["Server"], runs=20).passed
     restless = raft("self.alarm = self.clock.now() + 0.2", "pass")["Server"]
     result = checks.raft_simulation(restless, runs=20)
     assert result.passed is False
+    assert result.text.startswith("A timer is not restarted")
     assert "never rest" in result.text
 
 

@@ -8,12 +8,31 @@ import pytest
 from pghc import checks
 from pghc.lab._raft.simulation.invariants import Invariants
 from pghc.lab._raft.simulation.judge import Broken
-from pghc.lab._raft.simulation.layout import Layout, layout_of
+from pghc.lab._raft.simulation.layout import layout_of
+from pghc.lab._raft.simulation.world import is_request
+from pghc.lab._raft.state import Layout, StateReader
 from tests.helpers import raft_mistakes as mistakes
 from tests.helpers import raft_project
 from tests.helpers.raft_snapshots import Snapshotting
 
 ALL = mistakes.CLASSIC | mistakes.UNSEEN
+
+
+class Watching:
+    """Reads followers that a test has made, and gives their states to the invariants."""
+
+    def __init__(self, layout):
+        self.reader = StateReader(layout, "ABC", is_request)
+        self.invariants = Invariants(layout)
+
+    def read(self, name, server):
+        return self.reader.read(name, SimpleNamespace(role="follower", alarm=0, **vars(server)))
+
+    def after_restart(self, name, server):
+        self.invariants.after_restart(name, self.read(name, server))
+
+    def after_call(self, name, server, has_sent):
+        self.invariants.after_call(name, self.read(name, server), has_sent=has_sent)
 
 
 @pytest.mark.parametrize(
@@ -29,7 +48,7 @@ ALL = mistakes.CLASSIC | mistakes.UNSEEN
 )
 def test_the_message_names_the_invariant(raft, mistake, invariant):
     result = checks.raft_simulation(raft(*mistake)["Server"], strict=True, runs=300)
-    assert result.text.startswith(f"The invariant “{invariant}” is broken")
+    assert f"The invariant “{invariant}” is broken" in result.text
 
 
 def test_without_it_a_mistake_that_breaks_no_promise_in_its_run_stays_green(raft):
@@ -67,7 +86,7 @@ def test_a_log_of_another_form_is_read_alike(dummies, no_commit, form):
         log = [form(0, None)] * dummies + [form(1, None), form(len(request), request)]
         return SimpleNamespace(term=9, log=log, commit=no_commit + commit)
 
-    invariants = Invariants(Layout("log", dummies, no_commit, is_readable=True))
+    invariants = Watching(Layout("log", dummies, no_commit, is_readable=True))
     invariants.after_restart("A", server("tea", 2))
     invariants.after_restart("B", server("tea", 2))
     invariants.after_restart("C", server("milk", 1))
@@ -83,7 +102,7 @@ def test_a_dummy_entry_and_another_name_are_found_by_watching_the_server(raft):
 
 
 def test_a_server_may_forget_only_what_it_has_not_yet_told_another():
-    invariants = Invariants(Layout())
+    invariants = Watching(Layout())
     invariants.after_restart("A", SimpleNamespace(term=0))
     invariants.after_call("A", SimpleNamespace(term=1), has_sent=True)
     invariants.after_call("A", SimpleNamespace(term=2), has_sent=False)
@@ -114,7 +133,7 @@ def test_a_server_with_snapshots_that_never_answers_is_red_for_that_reason():
 
 @pytest.mark.parametrize(("term", "said"), [(1, "logs match"), (2, "committed entries agree")])
 def test_an_entry_that_replaces_another_is_checked_again(term, said):
-    invariants = Invariants(Layout(is_readable=True))
+    invariants = Watching(Layout(is_readable=True))
     invariants.after_restart("A", SimpleNamespace(term=2, log=[(1, "tea")], commit=1))
     with pytest.raises(Broken, match=said):
         invariants.after_call("A", SimpleNamespace(term=2, log=[(term, "milk")], commit=1), has_sent=False)

@@ -6,7 +6,7 @@ import pytest
 
 from pghc import checks
 from pghc.lab._course import endless_loops
-from pghc.lab._raft.attributes import state_of
+from pghc.lab._raft.attributes import copy_attributes
 from tests.helpers import raft_mistakes as mistakes
 
 ALL = mistakes.CLASSIC | mistakes.UNSEEN | mistakes.QUORUMS | mistakes.SNAPSHOTS
@@ -57,7 +57,7 @@ def test_the_state_of_a_server_is_copied_from_slots_and_inner_objects():
             self.state.owner, self.state.votes = self, {"B", "A"}
 
     server = Server()
-    state = state_of(server)
+    state = copy_attributes(server)
     server.state.votes.clear()
     assert state == {"state": {"owner": "...", "votes": ["A", "B"]}}
 

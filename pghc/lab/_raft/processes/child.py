@@ -18,7 +18,9 @@ from pathlib import Path
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple
 
-from pghc.lab._raft.devices import Clock, FileDisk
+from pghc.lab._raft.devices import Clock, FileDisk, MemoryDisk
+from pghc.lab._raft.entries import Log
+from pghc.lab._raft.state import Layout, StateReader, layout_of_new
 from pghc.workload.channel import Channel, end_process, to_parent
 
 
@@ -50,7 +52,7 @@ def main() -> None:
         _serve(job, channel, orders)
     except Exception as error:
         place = traceback.extract_tb(error.__traceback__)[-1]
-        channel.send(("error", f"{type(error).__name__}: {error}, in {place.name}, line {place.lineno}"))
+        channel.send(("error", f"raised {type(error).__name__}: {error}, in {place.name}, line {place.lineno}"))
     listener.join()
 
 
@@ -69,14 +71,21 @@ def _serve(job: Job, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> 
     kind, rules = pickle.loads(job.code.pickled)  # noqa: S301 (from the parent process, through a pipe)
     file = job.folder / f"{job.name}.json"
     if rules is None:
-        server = kind(job.name, job.others, network, FileDisk(file), Clock(time.monotonic))
+        clock = Clock(time.monotonic)
+        layout = layout_of_new(kind(job.name, job.others, lambda *_: None, MemoryDisk(), clock))
+        server = kind(job.name, job.others, network, FileDisk(file), clock)
     else:
+        layout = Layout()
         server = kind(job.name, job.others, network, file, rules)
-    committed: list[Any] = []
+    reader = StateReader(layout, [job.name, *job.others], is_request=bool)  # only the parent knows all request ids
+    committed: Log = ()
     while True:
-        log = _log_of(server)
-        if server.role == "leader" and log:
-            committed = log[: getattr(server, "commit", 0)]
+        state = reader.read(job.name, server)
+        if state.unreadable:
+            channel.send(("error", f"cannot be read: {state.unreadable}"))
+            return
+        if state.role == "leader":
+            committed = state.log[: state.commit]
         try:
             order = orders.get(timeout=max(server.alarm - time.monotonic(), 0))
         except Empty:
@@ -87,13 +96,7 @@ def _serve(job: Job, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> 
             case ("message", sender, text):
                 server.on_message(sender, **json.loads(text))
             case ("report",):
-                channel.send(("report", (server.role, server.term, log, committed)))
-
-
-def _log_of(server: Any) -> list[Any]:
-    """Only figures and `settle` need it, so a log of another form than the lessons' counts as empty."""
-    log = getattr(server, "log", None)
-    return log if isinstance(log, list) and log and isinstance(log[0], dict) else []
+                channel.send(("report", (state.role, state.term, state.log, committed, state.dropped)))
 
 
 if __name__ == "__main__":

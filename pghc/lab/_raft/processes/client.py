@@ -8,6 +8,7 @@ from collections.abc import Callable
 from uuid import uuid4
 
 from pghc.errors import BadInput
+from pghc.lab._raft.answers import is_answer
 
 
 class Client:
@@ -40,6 +41,8 @@ class Client:
 
     def deliver(self, _sender: str, text: str) -> None:
         message = json.loads(text)
+        if not is_answer(message):
+            return
         with self._arrived:
             if self._to_lose:
                 self._to_lose -= 1

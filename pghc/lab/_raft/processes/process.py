@@ -5,10 +5,11 @@ from __future__ import annotations
 import threading
 from contextlib import ExitStack
 from queue import Empty, SimpleQueue
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from pghc.errors import BadInput
 from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._raft.entries import Log
 from pghc.lab._raft.processes.child import Job
 from pghc.lab._raft.processes.network import Endpoint, Network
 from pghc.plumbing._lifetime import polls
@@ -23,8 +24,9 @@ class Report(NamedTuple):
 
     role: str
     term: int
-    log: list[dict[str, Any]]
-    committed: list[dict[str, Any]]
+    log: Log
+    committed: Log
+    dropped: int
 
 
 class Process:
@@ -75,5 +77,5 @@ class Process:
                 case ("report", state):
                     self._reports.put(Report(*state))
                 case ("error", text):
-                    self.error = f"raised {text}"
+                    self.error = text
         self.error = self.error or "has ended"

@@ -22,7 +22,7 @@ from pghc.lab._course.checking import unwritten
 from pghc.lab._course.versions import newest
 from pghc.lab._course.versions.files import folder_of, own_modules
 from pghc.lab._notebook.time_limits import in_thread
-from pghc.lab._raft.entries import BLANK, Entry, Log
+from pghc.lab._raft.entries import BLANK, IN_SNAPSHOT, Entry, Log, lacks
 from pghc.lab._raft.moments import Moment, Shown, loss
 from pghc.lab._raft.processes.child import Code, Job
 from pghc.lab._raft.processes.client import Client
@@ -160,12 +160,17 @@ class Servers:
     def note(self, text: str) -> None:
         """Keep the logs as they are now, for `figure`."""
         reports = self._reports()
+        for region in self.regions:
+            if region not in reports:
+                reports[region] = self._last_words[region]._replace(role="dead")
+            for position, entry in enumerate(self._labelled(reports[region].committed), 1):
+                if entry != IN_SNAPSHOT:
+                    self._committed.add((position, entry))
         servers = []
         for region in self.regions:
-            report = reports.get(region) or self._last_words[region]._replace(role="dead")
-            self._committed.update(enumerate(self._labelled(report.committed), 1))
+            report = reports[region]
             name = f"{region} ✂" if region == self._cut_off else region
-            servers.append(Shown(name, report.role, report.term, self._labelled(report.log)))
+            servers.append(Shown(name, report.role, report.term, self._labelled(report.log), dropped=report.dropped))
         lost = []
         highest = max(server.term for server in servers)
         for row, server in enumerate(servers):
@@ -228,7 +233,7 @@ class Servers:
         for _ in polls(PATIENCE_SECONDS, 0.05):
             leader = self.leader()
             reports = {region: report for region, report in self._reports().items() if region != self._cut_off}
-            if all(report.log == reports[leader].committed for report in reports.values()):
+            if all(_are_equal(report.log, reports[leader].committed) for report in reports.values()):
                 return
         what = f"after {PATIENCE_SECONDS:g} s your servers still do not have one committed log"
         raise Unavailable(what, "Run the checks of your rules.")
@@ -239,8 +244,16 @@ class Servers:
         for region in self.regions:
             self._network.send(address, region, json.dumps({"kind": kind, "term": 0, "request": request}))
 
-    def _labelled(self, log: list[dict[str, Any]]) -> Log:
-        return tuple(Entry(item["term"], self._names.get(item["request"], BLANK)) for item in log)
+    def _labelled(self, log: Log) -> Log:
+        """The log with the clients' names in place of their request ids, and with the known entries of its snapshot."""
+        committed = dict(self._committed)
+        labelled = []
+        for position, entry in enumerate(log, 1):
+            if entry == IN_SNAPSHOT:
+                labelled.append(committed.get(position, entry))
+            else:
+                labelled.append(Entry(entry.term, self._names.get(entry.request, BLANK)))
+        return tuple(labelled)
 
     def _start(self, region: str) -> None:
         self._raise_errors()
@@ -272,6 +285,10 @@ class Servers:
         self._network.close()
         while self._processes:
             self._processes.popitem()[1].kill()
+
+
+def _are_equal(log: Log, other: Log) -> bool:
+    return len(log) == len(other) and not any(lacks(log, position, entry) for position, entry in enumerate(other, 1))
 
 
 def _no_steady_leader() -> ClusterError:

@@ -1,15 +1,20 @@
 """The simulation of lesson 16 and the project.
 
 ================  ==========================================================================================
-``steps``         the random steps of a run, from its seed
+``steps``         a step of a run
+``random_runs``   the steps of a run, from its seed
+``hard_states``   runs that lead to states which chance rarely reaches
 ``world``         whole servers in one thread, and what each step does to them
+``calm``          the steps in which a quorum must make progress
 ``judge``         the promises that these servers must keep
 ``invariants``    the paper's invariants, for ``strict=True``
 ``layout``        finds out where and how a server keeps its log
 ``playing``       plays a run, and shrinks one that fails
-``trial``         plays many seeds, and explains the first failure
+``trial``         plays many seeds
+``explaining``    turns the first failure into a red result
 ``recording``     a world that records each call of a failed run
 ``damage``        finds the first of these calls that does what Raft forbids
+``livelock``      says which of them keep repeating
 ``story``         tells that run, step by step
 ``trace``         its calls, as a DataFrame and for reading
 ``describing``    one call in few words

@@ -5,15 +5,19 @@ This only explains a failure. It never decides a verdict, so it may demand more 
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
-from pghc.lab._raft.entries import Entry, Log, show
+from pghc.lab._raft.answers import is_answer
+from pghc.lab._raft.entries import IN_SNAPSHOT, Entry, Log, lacks, show
 from pghc.lab._raft.moments import Shown
 from pghc.lab._raft.simulation.invariants import Invariants
 from pghc.lab._raft.simulation.judge import Broken
-from pghc.lab._raft.simulation.layout import IN_SNAPSHOT, Layout
-from pghc.lab._raft.simulation.recording import Call
-from pghc.lab._raft.simulation.world import CLIENT
+from pghc.lab._raft.simulation.playing import Simulation
+from pghc.lab._raft.simulation.recording import Call, RecordingWorld
+from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.world import CLIENT, is_request
+from pghc.lab._raft.state import Layout, ServerState, StateReader
 
 
 class Examiner:
@@ -22,7 +26,7 @@ class Examiner:
     def __init__(self, layout: Layout, names: str) -> None:
         self.servers = {name: Shown(name, "follower", 0, ()) for name in names}
         self.committed: dict[int, tuple[Entry, int]] = {}
-        self._layout = layout
+        self._reader = StateReader(layout, names, is_request)
         self._has_positions = False
         self._quorum = len(names) // 2 + 1
         self._invariants = Invariants(layout)
@@ -30,19 +34,28 @@ class Examiner:
         self._alarms: dict[str, object] = {}
         self._sent_with: dict[str, Log] = dict.fromkeys(names, ())  # its log when it last sent to another server
 
-    def damage_of(self, call: Call, server: Any) -> str:
-        """A sentence about the forbidden action of this call, or an empty text."""
-        old = self.servers[call.server]
-        new = self.servers[call.server] = self._layout.shown(call.server, server)
+    def damage_of(self, call: Call, server: Any) -> Broken | None:
+        """The forbidden action of this call, if it has one."""
+        name = call.server
+        state = self._reader.read(name, server)
+        old = self.servers[name]
+        new = self.servers[name] = Shown(name, state.role, state.term, state.log, state.vote, state.dropped)
+        if state.unreadable or call.has_raised:  # the call's own failure says more
+            return None
         has_sent = any(receiver != CLIENT for receiver, _ in call.sent)
-        found = [self._invariant(call, server, has_sent=has_sent), self._election(call, old, new)]
-        found.append(self._same_alarm(call, server))
-        self._has_positions = self._layout.log(server) is not None
+        broken_invariant = self._invariant(call, state, has_sent=has_sent)
+        details = {
+            "A leader is not elected": self._election(call, old, new),
+            "A timer is not restarted": self._same_alarm(call, server),
+        }
+        self._has_positions = state.has_positions
         if self._has_positions:
-            found += [self._shorter_log(call, old, new), self._commit(call, server, new), self._incomplete(new)]
+            details["An entry is lost"] = self._shorter_log(call, old, new)
+            details["An entry is committed too early"] = self._commit(call, state.commit, new)
+            details["A leader lacks a committed entry"] = self._incomplete(new)
         if has_sent:
-            self._sent_with[call.server] = new.log
-        return next(filter(None, found), "")
+            self._sent_with[name] = new.log
+        return broken_invariant or next((Broken(kind, detail) for kind, detail in details.items() if detail), None)
 
     def lost(self) -> list[tuple[int, int]]:
         """The index of each leader that lacks a committed entry, with the first such position."""
@@ -52,17 +65,15 @@ class Examiner:
                 lost.append((index, position))
         return lost
 
-    def _invariant(self, call: Call, server: Any, *, has_sent: bool) -> str:
+    def _invariant(self, call: Call, state: ServerState, *, has_sent: bool) -> Broken | None:
         try:
             if call.event in ("start", "restart"):
-                self._invariants.after_restart(call.server, server)
+                self._invariants.after_restart(call.server, state)
             else:
-                self._invariants.after_call(call.server, server, has_sent=has_sent)
+                self._invariants.after_call(call.server, state, has_sent=has_sent)
         except Broken as broken:
-            return broken.detail
-        except (AttributeError, KeyError, TypeError):  # the server has no proper term, and the verdict says so
-            return ""
-        return ""
+            return broken
+        return None
 
     def _election(self, call: Call, old: Shown, new: Shown) -> str:
         if new.term != old.term:
@@ -80,33 +91,33 @@ class Examiner:
     def _same_alarm(self, call: Call, server: Any) -> str:
         old = self._alarms.get(call.server)
         self._alarms[call.server] = new = getattr(server, "alarm", None)
-        is_stuck = call.event == "alarm" and new == old and not call.has_raised
+        is_stuck = call.event == "alarm" and new == old
         return f"{call.server}'s timeout expires, and its `alarm` is not set to a later time" if is_stuck else ""
 
     def _shorter_log(self, call: Call, old: Shown, new: Shown) -> str:
         if call.event == "restart":
             before = self._sent_with[new.name]
             for position, entry in enumerate(before, 1):
-                if _lacks(new.log, position, entry):
+                if lacks(new.log, position, entry):
                     lost = f"{show((entry,))} at position {position}"
                     return f"{new.name} restarts without {lost}, which it had when it sent its last message"
             return ""
         for position, entry in enumerate(old.log, 1):
-            if _lacks(new.log, position, entry):
+            if lacks(new.log, position, entry):
                 if entry.term == new.term:
                     return f"{new.name} drops {show((entry,))}, which came from the leader of its current term"
                 if self.committed.get(position, [None])[0] == entry:
                     return f"{new.name} drops {show((entry,))}, which is committed"
         return ""
 
-    def _commit(self, call: Call, server: Any, new: Shown) -> str:
+    def _commit(self, call: Call, commit: int, new: Shown) -> str:
         """A server shows that it takes an entry for committed by its `commit`, or by an answer to a client."""
-        count = min(self._layout.commit(server) or 0, len(new.log))
+        count = min(commit, len(new.log))
         requests = [entry.request for entry in new.log]
         for receiver, message in call.sent:
-            if receiver == CLIENT and message.get("request") in requests:
+            if receiver == CLIENT and is_answer(message) and message.get("request") in requests:
                 count = max(count, requests.index(message["request"]) + 1)
-        agrees = not any(_lacks(new.log, position, entry) for position, (entry, _) in self.committed.items())
+        agrees = not any(lacks(new.log, position, entry) for position, (entry, _) in self.committed.items())
         if count <= len(self.committed) or not agrees:
             return ""
         known = len(self.committed)
@@ -125,7 +136,7 @@ class Examiner:
         return ""
 
     def _copies(self, position: int, entry: Entry) -> int:
-        return len([each for each in self.servers.values() if not _lacks(each.log, position, entry)])
+        return len([each for each in self.servers.values() if not lacks(each.log, position, entry)])
 
     def _has_own_entry_on_quorum(self, leader: Shown) -> bool:
         for position, entry in enumerate(leader.log, 1):
@@ -142,12 +153,20 @@ class Examiner:
     def _first_lacking(self, server: Shown) -> int:
         if server.role == "leader" and self._has_positions:
             for position, (entry, term) in self.committed.items():
-                if term <= server.term and _lacks(server.log, position, entry):
+                if term <= server.term and lacks(server.log, position, entry):
                     return position
         return 0
 
 
-def _lacks(log: Log, position: int, entry: Entry) -> bool:
-    if len(log) < position:
-        return True
-    return IN_SNAPSHOT not in (entry, log[position - 1]) and log[position - 1] != entry
+def first_damage(simulation: Simulation, layout: Layout, steps: list[Step]) -> Broken | None:
+    """Play the steps up to their first damage, and return it. None if they have none."""
+    examiner = Examiner(layout, simulation.names)
+    found = []
+
+    def stop_at_damage(call: Call, server: Any) -> None:
+        if damage := examiner.damage_of(call, server):
+            found.append(damage)
+            raise damage
+
+    simulation.play(steps, new_world=partial(RecordingWorld, stop_at_damage, finds_changes=False))
+    return found[0] if found else None

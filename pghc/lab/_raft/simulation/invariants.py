@@ -5,12 +5,9 @@ Leader Completeness is not among them, because it is an exercise of lesson 16.
 
 from __future__ import annotations
 
-from copy import copy
-from typing import Any, NamedTuple
-
-from pghc.lab._raft.entries import Entry, Log, show
+from pghc.lab._raft.entries import IN_SNAPSHOT, Entry, Log, show
 from pghc.lab._raft.simulation.judge import Broken, Rule
-from pghc.lab._raft.simulation.layout import IN_SNAPSHOT, Layout, vote_of
+from pghc.lab._raft.state import Layout, ServerState
 
 TERMS = "a term never falls"
 VOTES = "a vote lasts for its term"
@@ -18,73 +15,49 @@ LOGS = "logs match"
 COMMITS = "committed entries agree"
 
 
-class Ballot(NamedTuple):
-    term: int = 0
-    vote: str | None = None
-
-
-class Seen(NamedTuple):
-    """A server's `log` and `commit` as it has them, and as its layout reads them."""
-
-    items: Any = None
-    commit: object = None
-    log: Log = ()
-    committed: int = 0
-
-
 class Invariants(Rule):
     """Those of one run. An invariant is left out if the server lacks its attributes: see `unchecked`."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
-        self._ballots: dict[str, Ballot] = {}
-        self._sent: dict[str, Ballot] = {}  # when each server last sent to another
-        self._seen: dict[str, Seen] = {}
+        self._states: dict[str, ServerState] = {}
+        self._sent: dict[str, ServerState] = {}  # when each server last sent to another
         self._entries: dict[tuple[int, int], tuple[str, Log]] = {}  # by position and term: a server, its log up to it
         self._committed: dict[int, tuple[str, Entry]] = {}  # by position: the first server that said so, the entry
 
-    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
-        old = self._ballots[name]
-        if server.term != old.term or getattr(server, "voted_for", None) != old.vote:
-            self._next_ballot(name, server, old, "")
+    def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         if has_sent:
-            self._sent[name] = self._ballots[name]
-        if seen := self._seen.get(name):
-            has_changed = getattr(server, "log", None) != seen.items or getattr(server, "commit", None) != seen.commit
-            if has_changed:
-                self._look_at_log(name, server)
+            self._sent[name] = state
+        old = self._states[name]
+        if state is not old:
+            self._states[name] = state
+            self._demand_term_and_vote(name, old, state, "")
+            self._look_at_log(name, old, state)
 
-    def after_restart(self, name: str, server: Any) -> None:
+    def after_restart(self, name: str, state: ServerState) -> None:
         """A server may forget what it has learnt since its last message, because no other server relies on that."""
-        self._next_ballot(name, server, self._sent.get(name, Ballot(server.term)), " in a restart")
-        if self._layout.is_readable:
-            self._look_at_log(name, server)
+        old = self._states.get(name, ServerState())
+        self._states[name] = state
+        self._demand_term_and_vote(name, self._sent.get(name, state), state, " in a restart")
+        self._look_at_log(name, old, state)
 
-    def _next_ballot(self, name: str, server: Any, old: Ballot, when: str) -> None:
-        new = Ballot(server.term, vote_of(server))
+    def _demand_term_and_vote(self, name: str, old: ServerState, new: ServerState, when: str) -> None:
         if new.term < old.term:
             raise _broken(TERMS, f"{name} goes from term {old.term} back to {new.term}{when}")
         if new.term == old.term and old.vote and new.vote != old.vote:
             change = f"changes its vote to {new.vote}" if new.vote else "forgets that"
             raise _broken(VOTES, f"{name} has voted for {old.vote} in term {old.term}, and {change}{when}")
-        self._ballots[name] = new
 
-    def _look_at_log(self, name: str, server: Any) -> None:
+    def _look_at_log(self, name: str, old: ServerState, new: ServerState) -> None:
         """Only the entries that are new, or newly committed."""
-        old = self._seen.get(name, Seen())
-        items = copy(getattr(server, "log", None))
-        has_only_grown = old.log and isinstance(items, list) and items[: len(old.items)] == old.items
-        if has_only_grown and not self._layout.compacts and not hasattr(server, "snapshot_index"):
-            log = old.log + self._layout.appended(server, len(old.items))
-        else:
-            log = self._layout.log(server) or ()
-        commit = max(self._layout.commit(server) or 0, 0)
-        self._seen[name] = Seen(items, getattr(server, "commit", None), log, commit)
+        log, commit = new.log, new.commit
+        if not self._layout.is_readable or (log == old.log and commit == old.commit):
+            return
         known = len(old.log) if log[: len(old.log)] == old.log else 0
         for position in range(known + 1, len(log) + 1):
             if log[position - 1] is not IN_SNAPSHOT:
                 self._demand_match(name, log[:position])
-        for position in range(min(known, old.committed) + 1, min(commit, len(log)) + 1):
+        for position in range(min(known, old.commit) + 1, min(commit, len(log)) + 1):
             if log[position - 1] is not IN_SNAPSHOT:
                 self._demand_agreement(name, position, log[position - 1])
 

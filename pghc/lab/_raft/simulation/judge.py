@@ -5,9 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from pghc.lab._raft.state import ServerState
+
 Invariant = Callable[[list[Any]], object]
 
 INVARIANT = "Your invariant is false"
+EXCEPTION = "Your code raised an exception"
+NO_PROGRESS = "There is no progress"
+NO_LASTING_LEADER = "The leader does not last"
+NEVER_REST = "Your servers never rest"
+LIVENESS = (NO_PROGRESS, NO_LASTING_LEADER, NEVER_REST)
 
 
 class Broken(Exception):
@@ -22,10 +29,10 @@ class Broken(Exception):
 class Rule:
     """A further demand on the servers of one run. Its methods raise `Broken`."""
 
-    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
+    def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         """``has_sent``: in this call, the server has sent a message to another server."""
 
-    def after_restart(self, name: str, server: Any) -> None:
+    def after_restart(self, name: str, state: ServerState) -> None:
         """Also after its first start."""
 
 
@@ -67,10 +74,10 @@ class Judge:
         self.numbers[request] = number
         self._highest = max(self._highest, number)
 
-    def look(self, servers: Mapping[str, Any]) -> None:
-        for name, server in servers.items():
-            if server.role == "leader" and self.leaders.setdefault(server.term, name) != name:
-                raise Broken("A term has two leaders", f"{self.leaders[server.term]} and {name} in term {server.term}")
+    def look(self, name: str, state: ServerState, servers: Mapping[str, Any]) -> None:
+        """Judge all ``servers`` after a call of the server ``name``, which is now in ``state``."""
+        if state.role == "leader" and self.leaders.setdefault(state.term, name) != name:
+            raise Broken("A term has two leaders", f"{self.leaders[state.term]} and {name} in term {state.term}")
         if self._invariant:
             holds = self._invariant(list(servers.values()))
             if holds is None:

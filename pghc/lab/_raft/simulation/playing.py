@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from bdb import BdbQuit
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 
 from pghc.errors import raised
-from pghc.lab._raft.simulation.judge import Broken, Invariant, Judge, Rule
+from pghc.lab._raft.simulation.calm import calm, elect_with_fast_clock, serve
+from pghc.lab._raft.simulation.judge import EXCEPTION, Broken, Invariant, Judge, Rule
 from pghc.lab._raft.simulation.steps import Step
-from pghc.lab._raft.simulation.world import World
+from pghc.lab._raft.simulation.world import CALLS_PER_STEP, World
+from pghc.lab._raft.state import WITHOUT_LOG, Layout
 
 #: In a longer run, there are too many pairs of steps to try.
 _PAIRS_UP_TO = 24
@@ -24,7 +27,7 @@ def take(world: World, step: Step) -> None:
             world.campaign(step.names)
         case "deliver":  # any one message of a link, so the others are late
             world.deliver(step.names, step.pick)
-        case "talk":  # all messages between two servers, with their replies
+        case "talk":  # all messages between some servers, with their replies
             world.talk(step.names)
         case "repeat":  # a message that has arrived before
             world.repeat(step.names, step.pick)
@@ -36,13 +39,19 @@ def take(world: World, step: Step) -> None:
             world.ask(step.names, step.kind)
         case "retry":  # with an earlier request id
             world.retry(step.names, step.pick)
+        case "lossy":  # a quorum runs, and the first reply to each kind of message is lost
+            world.run_lossy(step.names)
+        case "hurry":  # only in the project: a quorum must elect a leader, with one fast clock
+            elect_with_fast_clock(world, step.names)
+        case "serve":  # only in the project: one request goes to the leader, which must answer
+            serve(world, step.names)
         case "calm":  # the last step: a quorum runs without faults, and must answer
-            world.calm(step.names, step.pick)
+            calm(world, step.names, step.pick)
 
 
 @dataclass(frozen=True)
 class Simulation:
-    """``rules``: each makes a further rule for one run."""
+    """The servers and the demands of a run. Each of ``rules`` makes a further rule, which may need the ``layout``."""
 
     server: type
     names: str
@@ -50,6 +59,8 @@ class Simulation:
     invariant: Invariant | None
     rules: Sequence[Callable[[], Rule]] = ()
     has_clients: bool = True
+    layout: Layout = WITHOUT_LOG
+    most_calls: int = CALLS_PER_STEP
 
     def play(
         self,
@@ -60,7 +71,10 @@ class Simulation:
         """The first failure of new servers under these steps. ``watch`` sees each step, also one that fails."""
         judge = Judge(self.invariant, [new_rule() for new_rule in self.rules])
         try:
-            world = new_world(self.server, self.names, self.seed, judge, has_clients=self.has_clients)
+            world = new_world(
+                self.server, self.names, self.seed, judge, has_clients=self.has_clients, layout=self.layout
+            )
+            world.most_calls = self.most_calls
             for step in steps:
                 world.begin_step()
                 try:
@@ -70,28 +84,33 @@ class Simulation:
                         watch(world, step)
         except Broken as broken:
             return broken
+        except BdbQuit:  # the reader has left the debugger
+            raise
         except (Exception, SystemExit) as error:
-            return Broken("Your code raised an exception", raised(error))
+            failure = Broken(EXCEPTION, raised(error))
+            failure.__cause__ = error
+            return failure
         return None
 
-    def shrink(self, steps: list[Step], kind: str) -> list[Step]:
-        """Fewer steps that fail in the same way, and no longer do without any one of them."""
 
-        def fails(fewer: list[Step]) -> bool:
-            broken = self.play(fewer)
-            return broken is not None and broken.kind == kind
+def shrink(play: Callable[[list[Step]], Broken | None], steps: list[Step], kind: str) -> list[Step]:
+    """Fewer steps that fail in the same way, and no longer do without any one of them."""
 
-        steps = _needed(steps, fails)
-        for index in reversed(range(len(steps))):  # one exchange may replace several single messages
-            if index < len(steps) and steps[index].kind == "deliver":
-                merged = [*steps[:index], Step("talk", steps[index].names), *steps[index + 1 :]]
-                if fails(merged):
-                    steps = min(steps, _needed(merged, fails), key=len)
-        if 2 < len(steps) <= _PAIRS_UP_TO:  # two rivals may each have an election too many
-            for fewer in combinations(steps, len(steps) - 2):
-                if fails(list(fewer)):
-                    return self.shrink(list(fewer), kind)
-        return steps
+    def fails(fewer: list[Step]) -> bool:
+        broken = play(fewer)
+        return broken is not None and broken.kind == kind
+
+    steps = _needed(steps, fails)
+    for index in reversed(range(len(steps))):  # one exchange may replace several single messages
+        if index < len(steps) and steps[index].kind == "deliver":
+            merged = [*steps[:index], Step("talk", steps[index].names), *steps[index + 1 :]]
+            if fails(merged):
+                steps = min(steps, _needed(merged, fails), key=len)
+    if 2 < len(steps) <= _PAIRS_UP_TO:  # two rivals may each have an election too many
+        for fewer in combinations(steps, len(steps) - 2):
+            if fails(list(fewer)):
+                return shrink(play, list(fewer), kind)
+    return steps
 
 
 def _needed(steps: list[Step], fails: Callable[[list[Step]], bool]) -> list[Step]:

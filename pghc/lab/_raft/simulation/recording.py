@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pghc.lab._course.captured_prints import new_case, printed
-from pghc.lab._raft.attributes import state_of
+from pghc.lab._raft.attributes import copy_attributes
 from pghc.lab._raft.simulation.judge import Broken
 from pghc.lab._raft.simulation.world import World
 
@@ -43,13 +43,16 @@ class Call:
 
 
 class RecordingWorld(World):
-    """``record`` gets each call with its server, also one that fails."""
+    """``record`` gets each call with its server, also one that fails. ``finds_changes`` takes most of the time."""
 
-    def __init__(self, record: Callable[[Call, Any], None], *arguments: Any, **options: Any) -> None:
+    def __init__(
+        self, record: Callable[[Call, Any], None], *arguments: Any, finds_changes: bool = True, **options: Any
+    ) -> None:
+        self._finds_changes = finds_changes
         self._record = record
         self._step = 0
         self._sent: list[tuple[str, Message]] = []
-        self._states: dict[str, dict[str, object]] = {}
+        self._attributes: dict[str, dict[str, object]] = {}
         super().__init__(*arguments, **options)
 
     def begin_step(self) -> None:
@@ -93,9 +96,10 @@ class RecordingWorld(World):
                 call.saved = json.loads(disk)
                 call.is_saved_late = bool(call.sent) and disk != self._saved_before_sending[name]
             server = self.servers.get(name)  # None if its constructor has failed
-            state = state_of(server)
-            call.changed = _changes(self._states.get(name, {}), state)
-            self._states[name] = state
+            if self._finds_changes:
+                attributes = copy_attributes(server)
+                call.changed = _changes(self._attributes.get(name, {}), attributes)
+                self._attributes[name] = attributes
             self._record(call, server)
 
 

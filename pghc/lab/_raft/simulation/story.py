@@ -6,15 +6,17 @@ from functools import partial
 from textwrap import shorten
 from typing import Any
 
+from pghc.lab._raft.answers import is_answer
 from pghc.lab._raft.moments import Moment
 from pghc.lab._raft.simulation.damage import Examiner
 from pghc.lab._raft.simulation.judge import Broken
-from pghc.lab._raft.simulation.layout import Layout
+from pghc.lab._raft.simulation.livelock import CallAndState
 from pghc.lab._raft.simulation.playing import Simulation
 from pghc.lab._raft.simulation.recording import Call, RecordingWorld
-from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.steps import LONG_STEPS, Step
 from pghc.lab._raft.simulation.trace import Trace
 from pghc.lab._raft.simulation.world import CLIENT, World
+from pghc.lab._raft.state import Layout
 
 #: A panel has room for a title with this many characters.
 _CHARACTERS = 160
@@ -23,13 +25,15 @@ _UNFOLDED = 4
 
 
 class Story:
-    """`tell` fills ``moments`` and ``trace``."""
+    """`tell` fills ``moments``, ``trace``, and ``last_step`` with the calls of the step that has failed."""
 
-    def __init__(self, simulation: Simulation, layout: Layout) -> None:
+    def __init__(self, simulation: Simulation, layout: Layout, *, ends_at_damage: bool = False) -> None:
+        self.last_step: list[CallAndState] = []
         self.moments: list[Moment] = []
         self.trace = Trace()
         self._simulation = simulation
-        self._takes_snapshots = layout.compacts
+        self._ends_at_damage = ends_at_damage
+        self._hides_positions = layout.compacts and not layout.is_readable
         self._examiner = Examiner(layout, simulation.names)
         self._inner: list[Moment] = []  # after the notable calls of the current step
         self._answers: set[str] = set()
@@ -38,7 +42,7 @@ class Story:
         """Play the steps, and return their failure."""
         broken = self._simulation.play(steps, self._after_step, partial(RecordingWorld, self._after_call))
         if broken and self.moments:
-            if steps[len(self.trace.titles) - 1].kind == "calm":
+            if steps[len(self.trace.titles) - 1].kind in LONG_STEPS:
                 self._unfold_last_step()
             if self.trace.damage is None:
                 self.trace.damage = (len(self.trace.calls) - 1, "")
@@ -49,21 +53,26 @@ class Story:
         calls = self.trace.calls
         if calls and calls[-1].step != call.step:
             self._inner = []
+            self.last_step = []
         calls.append(call)
         old = self._examiner.servers[call.server]
         damage = self._examiner.damage_of(call, server)
         new = self._examiner.servers[call.server]
-        is_first_damage = bool(damage) and self.trace.damage is None
-        if is_first_damage:
-            self.trace.damage = (len(calls) - 1, damage)
+        self.last_step.append(CallAndState(call, new))
+        mark = ""
+        if damage and self.trace.damage is None:
+            self.trace.damage = (len(calls) - 1, damage.detail)
+            mark = _marked(damage.detail)
         news = [answer for answer in _answers(call.server, call.sent) if answer not in self._answers]
         self._answers.update(news)
         if new.role == "leader" and old.role != "leader":
             news.insert(0, f"{new.name} leads term {new.term}")
-        if new.log[: len(old.log)] != old.log and not self._takes_snapshots:
+        if new.log[: len(old.log)] != old.log and not self._hides_positions:
             news.append(f"{new.name} replaces entries")
-        if news or is_first_damage:
-            self._inner.append(self._after(call, news)._replace(damage=_marked(damage) if is_first_damage else ""))
+        if news or mark:
+            self._inner.append(self._after(call, news)._replace(damage=mark))
+        if damage and self._ends_at_damage:
+            raise damage
 
     def _after_step(self, world: World, step: Step) -> None:
         sentences = [_action(world, step)]
@@ -122,12 +131,13 @@ def _marked(damage: str) -> str:
 
 
 def _answers(server: str, sent: list[tuple[str, dict[str, Any]]]) -> list[str]:
-    to_clients = [message for receiver, message in sent if receiver == CLIENT]
+    to_clients = [message for receiver, message in sent if receiver == CLIENT and is_answer(message)]
     return [f"{server} answers {message.get('request')} with {message.get('number')}" for message in to_clients]
 
 
 def _action(world: World, step: Step) -> str:
     one, other = step.names[0], step.names[-1]
+    group = f"{', '.join(step.names[:-1])} and {other}"
     messages = [message for _, receiver, message in world.events if receiver != CLIENT]
     first = messages[0] if messages else {}
     arrival = f"{other} gets {one}'s “{first.get('kind')}” of term {first.get('term')}"
@@ -138,11 +148,14 @@ def _action(world: World, step: Step) -> str:
         "campaign": f"{one}'s timeout expires" + (f" {world.calls} times" if world.calls > 1 else ""),
         "deliver": arrival,
         "repeat": f"{arrival} a second time",
-        "talk": f"{one} and {other} exchange {', '.join(kinds)}",
+        "talk": f"{group} exchange {', '.join(kinds)}",
         "lose": f"{one}'s messages to {other} are lost",
         "restart": f"{one} {crash}",
         "request": f"{one} gets the request {first.get('request')}",
         "retry": f"{one} gets a retry of {first.get('request')}",
         "read": f"{one} gets {first.get('request')}",
-        "calm": f"Only {', '.join(step.names[:-1])} and {other} run, without faults, and clients ask them",
+        "lossy": f"Only {group} run, and the first reply to each kind of message is lost",
+        "hurry": f"Only {group} run, and {one}'s clock is fast",
+        "serve": "The leader gets one request, and nothing fails",
+        "calm": f"Only {group} run, without faults, and clients ask them",
     }[step.kind]

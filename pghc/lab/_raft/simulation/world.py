@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import cache, partial
 from itertools import permutations
 from typing import Any
 
+from pghc.lab._raft.answers import is_answer
 from pghc.lab._raft.devices import Clock, MemoryDisk, from_json, to_json
-from pghc.lab._raft.simulation.judge import Broken, Judge
+from pghc.lab._raft.simulation.judge import NEVER_REST, Broken, Judge
+from pghc.lab._raft.state import WITHOUT_LOG, Layout, ServerState, StateReader
 
 NAMES = "ABCDEFG"
 CLIENT = "client"
-#: A quorum has this much simulated time to answer. Its clients ask again each second.
-CALM_SECONDS = 60
-#: Then its leader must stay for this long.
-IDLE_SECONDS = 10
 #: A step with more calls of the servers counts as endless.
 CALLS_PER_STEP = 20_000
 
 _CAMPAIGN_ALARMS = 10
+_LOSSY_SECONDS = 3
 _DRINKS = ("tea", "milk", "soup", "cider", "coffee", "juice", "broth", "mate", "water", "cocoa", "lassi", "chai")
 
 
@@ -29,9 +29,18 @@ class World:
     Without ``has_clients``, the servers only have to elect leaders.
     """
 
-    def __init__(self, server: type, names: str, seed: int, judge: Judge, *, has_clients: bool = True) -> None:
+    def __init__(
+        self,
+        server: type,
+        names: str,
+        seed: int,
+        judge: Judge,
+        *,
+        has_clients: bool = True,
+        layout: Layout = WITHOUT_LOG,
+    ) -> None:
         self.names = names
-        self._has_clients = has_clients
+        self.has_clients = has_clients
         self._has_sent = False
         self.judge = judge
         self.servers: dict[str, Any] = {}
@@ -39,6 +48,10 @@ class World:
         self.lost_a_save = False
         self._class = server
         self.calls = 0
+        self.most_calls = CALLS_PER_STEP
+        self._reader = StateReader(layout, names, is_request)
+        self.states = self._reader.states
+        self._lost_replies: set[tuple[str, str]] | None = None  # during `run_lossy`: each link and kind
         self._answers: list[dict[str, Any]] = []
         self._in_flight: dict[str, list[str]] = {link: [] for link in _links(names)}
         self._delivered: dict[str, list[str]] = {link: [] for link in _links(names)}
@@ -60,8 +73,9 @@ class World:
         disk.text = self._saved_before_sending[name]
         others = [other for other in self.names if other != name]
         self.servers[name] = self._class(name, others, partial(self._send, name), disk, self._clocks[name])
+        state = self._read(name)
         for rule in self.judge.rules:
-            rule.after_restart(name, self.servers[name])
+            rule.after_restart(name, state)
 
     def ring(self, name: str) -> None:
         """Only this server's clock jumps to its alarm, so the clocks drift apart without limit."""
@@ -71,11 +85,10 @@ class World:
 
     def campaign(self, name: str) -> None:
         """Ring until its term is above all others. A leader's alarm rings once."""
-        server = self.servers[name]
-        highest = max(each.term for each in self.servers.values())
-        for _ in range(min(highest - server.term + 1, _CAMPAIGN_ALARMS)):
+        highest = max(state.term for state in self.states.values())
+        for _ in range(min(highest - self.states[name].term + 1, _CAMPAIGN_ALARMS)):
             self.ring(name)
-            if server.role == "leader":
+            if self.states[name].role == "leader":
                 return
 
     def deliver(self, link: str, pick: int) -> None:
@@ -85,7 +98,11 @@ class World:
 
     def repeat(self, link: str, pick: int) -> None:
         if old := self._delivered[link]:
-            self._arrive(link[0], link[1], from_json(old[pick % len(old)]))
+            message = from_json(old[pick % len(old)])
+            if self._lost_replies is None:
+                self._arrive(link[0], link[1], message)
+            else:
+                self._arrive_and_lose_first_reply(link, message, self._lost_replies)
 
     def lose(self, link: str) -> None:
         self._in_flight[link].clear()
@@ -98,85 +115,32 @@ class World:
                 self.deliver(link, 0)
 
     def ask(self, name: str, kind: str) -> None:
-        self._ask(name, self._new(kind))
+        self.send_request(name, self.new_request(kind))
 
     def retry(self, name: str, pick: int) -> None:
         if requests := self.judge.requests:
-            self._ask(name, requests[pick % len(requests)])
+            self.send_request(name, requests[pick % len(requests)])
 
-    def calm(self, quorum: str, idle: int) -> None:
-        """Only ``quorum`` runs, without faults. It must answer a new request, and then all earlier ones."""
-        if self._has_clients:
-            self._demand(quorum, [self._new("request")])
-            self._demand(quorum, self.judge.requests)
-        else:
-            self._demand_leader(quorum)
-        if self.judge.reads:
-            self._demand_read(quorum)
-        if idle:
-            self._pass_time(quorum, IDLE_SECONDS)  # the answers may not have needed every server
-            terms = [self.servers[name].term for name in quorum]
-            self._pass_time(quorum, IDLE_SECONDS)
-            if terms != [self.servers[name].term for name in quorum]:
-                raise Broken("The leader does not last", "a new term begins, although no message is lost or late")
+    def run_lossy(self, names: str) -> None:
+        """These servers run for a while. On each link, the first reply to each kind of message is lost."""
+        self._lost_replies = set()
+        self.pass_time(names, _LOSSY_SECONDS)
+        self._lost_replies = None
 
-    def serve(self, count: int) -> None:
-        """All servers run without faults, and get so many requests, one after the other."""
-        for _ in range(count):
-            self.begin_step()
-            self._demand(self.names, [self._new("request")])
-        self._pass_time(self.names, IDLE_SECONDS)
-
-    def _demand_leader(self, quorum: str) -> None:
-        servers = [self.servers[name] for name in quorum]
-        for _ in range(CALM_SECONDS):
-            self._pass_time(quorum, 1)
-            terms = {server.term for server in servers}
-            if len(terms) == 1 and any(server.role == "leader" for server in servers):
-                return
-        raise _no_progress("agree on a term and its leader")
-
-    def _demand(self, quorum: str, requests: list[str]) -> None:
-        """Even a request that has a number must be answered, since its client may have lost the first answer."""
-        start = len(self.events)
-        for _ in range(CALM_SECONDS):
-            for request in requests:
-                for name in quorum:
-                    self._ask(name, request)
-            self.talk(quorum)
-            answered = {message["request"] for _, receiver, message in self.events[start:] if receiver == CLIENT}
-            requests = [request for request in requests if request not in answered]
-            if not requests:
-                return
-            self._pass_time(quorum, 1)
-        raise _no_progress(f"answer “{requests[0]}”")
-
-    def _demand_read(self, quorum: str) -> None:
-        """Each attempt has a new request id, as with the client of the real servers."""
-        start = len(self.judge.reads)
-        for _ in range(CALM_SECONDS):
-            read = self._new("read")
-            for name in quorum:
-                self._ask(name, read)
-            self.talk(quorum)
-            if any(each in self.judge.numbers for each in self.judge.reads[start:]):
-                return
-            self._pass_time(quorum, 1)
-        raise _no_progress("answer a new read")
-
-    def _pass_time(self, names: str, seconds: float) -> None:
-        """The clocks run at one speed, alarms ring on time, and messages take no time."""
+    def pass_time(self, names: str, seconds: float, fast_clocks: Mapping[str, float] | None = None) -> None:
+        """Alarms ring on time, and messages take no time. ``fast_clocks``: the speeds that are not 1."""
+        speeds = {**dict.fromkeys(names, 1.0), **(fast_clocks or {})}
         while seconds > 0:
-            waits = {name: max(self.servers[name].alarm - self._times[name], 0) for name in names}
+            waits = {name: max(self.servers[name].alarm - self._times[name], 0) / speeds[name] for name in names}
             jump = min(seconds, *waits.values())
             seconds -= jump
             for name in names:
-                self._times[name] += jump
+                self._times[name] += jump * speeds[name]
                 if waits[name] == jump:
                     self.ring(name)
             self.talk(names)
 
-    def _new(self, kind: str) -> str:
+    def new_request(self, kind: str) -> str:
         if kind == "read":
             request = f"read {len(self.judge.reads) + 1}"
         else:
@@ -185,49 +149,67 @@ class World:
         self.judge.asked(kind, request)
         return request
 
-    def _ask(self, name: str, request: str) -> None:
+    def send_request(self, name: str, request: str) -> None:
         kind = "read" if request in self.judge.reads else "request"
         self._arrive(CLIENT, name, {"kind": kind, "term": 0, "request": request})
 
     def _arrive(self, sender: str, receiver: str, message: dict[str, Any]) -> None:
         self.events.append((sender, receiver, message))
-        self.servers[receiver].on_message(sender, **message)
+        try:
+            self.servers[receiver].on_message(sender, **message)
+        except TypeError as error:
+            if error.__traceback__ and error.__traceback__.tb_next:  # the method has begun
+                raise
+            detail = f"the keys of {message} become its arguments, after the sender. But {error}"
+            raise Broken("A message does not fit on_message", detail) from None
         self._after_call(receiver)
 
     def _send(self, sender: str, receiver: str, message: dict[str, Any]) -> None:
         self._saved_before_sending[sender] = self._disks[sender].text
         text = to_json({**message})
         if receiver == CLIENT:
-            self._answers.append(from_json(text))
-            self.events.append((sender, CLIENT, self._answers[-1]))
+            if is_answer(message):
+                self._answers.append(from_json(text))
+                self.events.append((sender, CLIENT, self._answers[-1]))
         elif (link := f"{sender}{receiver}") in self._in_flight:
             self._in_flight[link].append(text)
             self._has_sent = True
         else:
             raise ValueError(f"{sender} sends to {receiver!r}, which is neither another server nor a client")
 
+    def _arrive_and_lose_first_reply(self, link: str, message: dict[str, Any], lost: set[tuple[str, str]]) -> None:
+        way_back = self._in_flight[link[::-1]]
+        earlier = len(way_back)
+        self._arrive(link[0], link[1], message)
+        question = (link, str(message.get("kind")))
+        if len(way_back) > earlier and question not in lost:
+            lost.add(question)
+            del way_back[earlier:]
+
+    def _read(self, name: str) -> ServerState:
+        state = self._reader.read(name, self.servers[name])
+        if state.unreadable:
+            raise Broken("The check cannot read your server", state.unreadable)
+        return state
+
     def _after_call(self, name: str) -> None:
         """The judge works between calls, where the reader's code cannot catch its verdict."""
+        state = self._read(name)
         for rule in self.judge.rules:
-            rule.after_call(name, self.servers[name], has_sent=self._has_sent)
+            rule.after_call(name, state, has_sent=self._has_sent)
         self._has_sent = False
         while self._answers:
             self.judge.answered(self._answers.pop(0))
-        self.judge.look(self.servers)
+        self.judge.look(name, state, self.servers)
         self.calls += 1
-        if self.calls > CALLS_PER_STEP:
-            raise Broken("Your servers never rest", f"one step has over {CALLS_PER_STEP:,} messages and timeouts")
+        if self.calls > self.most_calls:
+            raise Broken(NEVER_REST, f"one step has over {CALLS_PER_STEP:,} messages and timeouts")
 
 
 def is_request(text: str) -> bool:
     """Whether a client of the simulation may use this id."""
     stem = text.rstrip("0123456789")
     return stem in _DRINKS or stem == "read "
-
-
-def _no_progress(task: str) -> Broken:
-    detail = f"a quorum can talk for {CALM_SECONDS} simulated seconds, and does not {task}"
-    return Broken("There is no progress", detail)
 
 
 @cache

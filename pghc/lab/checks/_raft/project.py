@@ -9,12 +9,14 @@ from typing import Any, NamedTuple
 from pghc.errors import BadInput
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Result, Wrong, checker
+from pghc.lab._raft.simulation.explaining import explain
 from pghc.lab._raft.simulation.invariants import VOTES, Invariants, unchecked
 from pghc.lab._raft.simulation.judge import Broken, Rule
-from pghc.lab._raft.simulation.layout import Layout, layout_of
+from pghc.lab._raft.simulation.layout import layout_of
 from pghc.lab._raft.simulation.playing import Simulation
 from pghc.lab._raft.simulation.steps import Step
-from pghc.lab._raft.simulation.trial import Trial, explained
+from pghc.lab._raft.simulation.trial import Trial
+from pghc.lab._raft.state import Layout, ServerState
 from pghc.lab.checks._raft.simulation import RUNS
 
 #: In the last stage, a log may keep this many committed entries.
@@ -33,7 +35,9 @@ class Stage(NamedTuple):
 
 
 STAGES = {
-    "election": Stage("No term had two leaders, and a quorum kept one.", without=("request", "retry", "restart")),
+    "election": Stage(
+        "No term had two leaders, and a quorum kept one.", without=("request", "retry", "restart", "hurry")
+    ),
     "replication": Stage("Each request got one number of its own, in real-time order.", without=("restart",)),
     "restarts": Stage("Your servers kept their terms, votes and entries through restarts."),
     "five servers": Stage("Your quorums are right for four and five servers.", sizes=(4, 5)),
@@ -61,9 +65,9 @@ def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None
             layout = layout_of(server)
             rules: list[Any] = [partial(Invariants, layout)]
             if stage == "snapshots":
-                _demand_short_logs(server)
+                _demand_short_logs(server, layout)
                 rules.append(_Compacting)
-            trial.demand_no_failure(server, None, rules)
+            trial.demand_no_failure(server, None, rules, layout)
         _demand_attributes(layout, stage)
         return f"The stage “{stage}” is passed, in {trial.extent()}. {praise}"
 
@@ -77,24 +81,24 @@ def _demand_attributes(layout: Layout, stage: str) -> None:
             raise Wrong(f"The invariant “{invariant}” cannot be checked. Give your server {attribute}.")
 
 
-def _demand_short_logs(server: type) -> None:
+def _demand_short_logs(server: type, layout: Layout) -> None:
     """Judged without `commit`, which a server may never raise."""
-    simulation = Simulation(server, "ABC", 0, None, [_ShortLogs])
-    steps = [Step("calm", "ABC")] * (3 * LONGEST_LOG)
+    simulation = Simulation(server, "ABC", 0, None, [_ShortLogs], layout=layout)
+    steps = [Step("serve", "ABC")] * (3 * LONGEST_LOG)
     if broken := simulation.play(steps):
-        raise explained(simulation, steps, broken, has_seed=False)
+        raise explain(simulation, steps, broken, has_seed=False)
 
 
 class _ShortLogs(Rule):
-    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
-        if (length := len(getattr(server, "log", ()))) > LONGEST_LOG:
+    def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
+        if (length := len(state.log) - state.dropped) > LONGEST_LOG:
             why = "although each request was committed before the next one came"
             raise Broken("A log keeps growing", f"{name} has {length} entries, {why}. It may have {LONGEST_LOG}")
 
 
 class _Compacting(Rule):
-    def after_call(self, name: str, server: Any, *, has_sent: bool) -> None:
-        commit, dropped = getattr(server, "commit", 0), getattr(server, "snapshot_index", 0)
+    def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
+        commit, dropped = state.commit, state.dropped
         if commit - dropped > KEPT_ENTRIES:
             detail = f"{name} has commit = {commit} and snapshot_index = {dropped}. They may differ by {KEPT_ENTRIES}"
             raise Broken("A log keeps committed entries", detail)

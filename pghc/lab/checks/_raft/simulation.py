@@ -10,9 +10,10 @@ from pghc.errors import BadInput
 from pghc.lab._course.checking import Result, _attempt, checker
 from pghc.lab._raft.simulation.invariants import COMMITS, LOGS, TERMS, VOTES, Invariants, unchecked
 from pghc.lab._raft.simulation.judge import Invariant
-from pghc.lab._raft.simulation.layout import Layout, layout_of
+from pghc.lab._raft.simulation.layout import layout_of
 from pghc.lab._raft.simulation.trial import Trial
 from pghc.lab._raft.simulation.world import NAMES
+from pghc.lab._raft.state import WITHOUT_LOG, Layout
 
 SIZES = range(3, len(NAMES) + 1)
 RUNS = 3000
@@ -46,14 +47,14 @@ def raft_simulation(
         raise BadInput(f"runs={runs} would test nothing", "Pass at least 1.")
     if mutants and not invariant:
         raise BadInput("mutants test an invariant, and there is none", "Pass invariant, too.")
-    trial = Trial(range(runs) if seed is None else [seed], sizes, reads)
+    trial = Trial(range(runs) if seed is None else [seed], sizes, reads, without=["hurry"])
 
     def examine(server: type, *mutants: type, invariant: Invariant | None) -> str:
         with trial.stopping_endless([server, *mutants], invariant):
-            layout = layout_of(server) if strict else None
-            rules = [partial(Invariants, layout)] if layout else []
-            sentences = [_tried(trial, trial.demand_no_failure(server, invariant, rules))]
-            if layout:
+            layout = layout_of(server) if strict else WITHOUT_LOG
+            rules = [partial(Invariants, layout)] if strict else []
+            sentences = [_tried(trial, trial.demand_no_failure(server, invariant, rules, layout))]
+            if strict:
                 sentences.append(_held(layout))
             if invariant:
                 sentences.append("Your invariant always held.")

@@ -1,0 +1,96 @@
+"""Turns a failed run into a red result: shrinks it, ends it at its first damage, and draws it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from pghc.lab._course.captured_prints import new_case
+from pghc.lab._course.checking import Wrong
+from pghc.lab._course.endless_loops import Endless
+from pghc.lab._raft.simulation.damage import first_damage
+from pghc.lab._raft.simulation.judge import EXCEPTION, INVARIANT, LIVENESS, NEVER_REST, Broken
+from pghc.lab._raft.simulation.layout import layout_of
+from pghc.lab._raft.simulation.livelock import describe_repeats
+from pghc.lab._raft.simulation.playing import Simulation, shrink
+from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.story import Story
+from pghc.lab._raft.state import Layout
+
+#: Shrinking plays a run hundreds of times. If its servers never rest, these calls of a step are enough to see that.
+_CALLS_WHILE_SHRINKING = 1000
+_INTERFACE = "A server takes name, others, network, disk and clock, and has role, term and alarm."
+
+
+def explain(simulation: Simulation, steps: list[Step], broken: Broken, *, has_seed: bool = True) -> Wrong:
+    """The failure, with the figure and the trace of its shrunk run. ``has_seed``: a seed has made the steps."""
+    from pghc.lab._raft.figure import COMPACT, logs
+
+    new_case("a run has failed, and is being shrunk")
+    if str(simulation.play(steps)) != str(broken):
+        return _not_repeatable(simulation, broken)
+    simulation, fewer = _shrink_to_symptom(simulation, steps, broken.kind)
+    layout = Layout()
+    with suppress(Endless):  # that would be another mistake
+        layout = layout_of(simulation.server)
+    damage = first_damage(simulation, layout, fewer) if _is_symptom(simulation, broken) else None
+    if damage:
+        fewer = shrink(partial(first_damage, simulation, layout), fewer, damage.kind)
+
+    story = Story(simulation, layout, ends_at_damage=damage is not None)
+    shown = story.tell(fewer)
+    if shown is None:
+        return _not_repeatable(simulation, broken)
+    keep_prints(story)
+    if story.moments:
+        text = _headline(story, shown, broken)
+        text += f"\nA run of {len(simulation.names)} servers was shrunk from {len(steps)} steps to {len(fewer)}."
+        if has_seed:
+            text += f" {how_to_repeat(simulation.seed)}"
+        wrong = Wrong(text, logs(story.moments, shown.kind, COMPACT), trace=story.trace)
+    else:
+        wrong = Wrong(f"{shown}\n{_INTERFACE}", trace=story.trace)
+    wrong.__cause__ = shown.__cause__ or broken.__cause__  # the reader's exception, for %debug
+    return wrong
+
+
+def keep_prints(story: Story) -> None:
+    """Let the red result show what the servers printed in this run."""
+    new_case(printed="".join(call.printed for call in story.trace.calls))
+
+
+def how_to_repeat(seed: int) -> str:
+    return f"To repeat only this run, add seed={seed} to the call."
+
+
+def _shrink_to_symptom(simulation: Simulation, steps: list[Step], kind: str) -> tuple[Simulation, list[Step]]:
+    """Fewer steps that fail in the same way, and the simulation in which they do so soonest."""
+    if kind == NEVER_REST:
+        impatient = replace(simulation, most_calls=_CALLS_WHILE_SHRINKING)
+        fewer = shrink(impatient.play, steps, kind)
+        if (confirmed := simulation.play(fewer)) and confirmed.kind == kind:
+            return impatient, fewer
+    return simulation, shrink(simulation.play, steps, kind)
+
+
+def _is_symptom(simulation: Simulation, broken: Broken) -> bool:
+    """Whether an earlier damage should replace this failure.
+
+    Lesson 16's experiments are not strict. They show how a damage goes on to break a guarantee, so they run to its end.
+    """
+    return broken.kind in (*LIVENESS, EXCEPTION) or (bool(simulation.rules) and broken.kind != INVARIANT)
+
+
+def _headline(story: Story, shown: Broken, symptom: Broken) -> str:
+    if shown.kind in LIVENESS:
+        return f"{shown}. {describe_repeats(story.last_step)}"
+    if shown.kind != symptom.kind:
+        return f"{shown}.\nThe picture ends at this damage. The whole run fails later. {symptom}."
+    return f"{shown}."
+
+
+def _not_repeatable(simulation: Simulation, broken: Broken) -> Wrong:
+    new_case()
+    remedy = "Take time and chance only from the clock. Keep state in self, not in the class or a global."
+    return Wrong(f"{broken}.\nSeed {simulation.seed} gave another result when it ran again. {remedy}")

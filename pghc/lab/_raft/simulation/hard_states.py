@@ -1,0 +1,65 @@
+"""Runs that lead straight to states which chance rarely reaches. They know no message by its name."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from random import Random
+
+from pghc.lab._raft.simulation.steps import Step
+
+
+class HardState:
+    """One server misses what a quorum commits. Then the run needs that server."""
+
+    def __init__(self, chance: Random, names: str) -> None:
+        self._chance = chance
+        self._outdated, self._leader, *self._others = chance.sample(names, len(names))
+        self._quorum = len(names) // 2 + 1
+
+    def run(self) -> list[Step]:
+        scene = self._chance.choice([self._lost_replies, self._fast_clock, self._long_conflict])
+        return list(scene())
+
+    def _lost_replies(self) -> Iterator[Step]:
+        """The outdated server catches up, under this leader or the next one, and each kind of reply is lost once."""
+        yield from self._leave_behind()
+        quorum = self._quorum_with_outdated(self._chance.choice([[self._leader, *self._others], self._others]))
+        yield Step("lossy", quorum)
+        yield Step("calm", quorum)
+
+    def _fast_clock(self) -> Iterator[Step]:
+        """The leader is gone. The outdated server cannot win, but its timeout always expires first."""
+        yield from self._leave_behind()
+        quorum = self._quorum_with_outdated(self._others)
+        yield Step("hurry", quorum)
+        yield Step("calm", quorum)
+
+    def _long_conflict(self) -> Iterator[Step]:
+        """A deposed leader has more uncommitted entries than its successor's snapshot replaces."""
+        yield from self._elect(self._outdated, [self._leader, *self._others])
+        yield from [Step("request", self._outdated)] * self._chance.randint(5, 8)
+        yield from (Step("lose", self._outdated + name) for name in [self._leader, *self._others])
+        yield from self._leave_behind()
+        for _ in range(self._chance.randint(1, 3)):  # perhaps it gets only the snapshot
+            yield Step("alarm", self._leader)
+            yield Step("deliver", self._leader + self._outdated, -1)
+            yield Step("deliver", self._outdated + self._leader, -1)
+        if self._chance.random() < 0.5:
+            yield Step("restart", self._outdated)
+        yield Step("calm", self._quorum_with_outdated(self._others))
+
+    def _leave_behind(self) -> Iterator[Step]:
+        """All servers but the outdated one commit some requests."""
+        yield from self._elect(self._leader, self._others)
+        for _ in range(self._chance.randint(2, 4)):
+            yield Step("request", self._leader)
+            yield Step("alarm", self._leader)  # a leader may send entries only with its heartbeats
+            yield Step("talk", self._leader + "".join(self._others))
+        yield Step("lose", self._leader + self._outdated)
+
+    def _elect(self, candidate: str, voters: list[str]) -> Iterator[Step]:
+        yield Step("campaign", candidate)
+        yield Step("talk", candidate + "".join(voters))
+
+    def _quorum_with_outdated(self, others: list[str]) -> str:
+        return self._outdated + "".join(others[: self._quorum - 1])
