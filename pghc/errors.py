@@ -100,10 +100,14 @@ class Indefinite(PghcError):
     definite = False
 
 
+def _users_frames(error: BaseException) -> list[traceback.FrameSummary]:
+    frames = traceback.extract_tb(error.__traceback__)
+    return [frame for frame in frames if not any(map(Path(frame.filename).is_relative_to, _OURS))]
+
+
 def raised(error: BaseException) -> str:
     """The error that a user's own code raised, with the line of that code."""
-    frames = traceback.extract_tb(error.__traceback__)
-    theirs = [frame for frame in frames if not any(map(Path(frame.filename).is_relative_to, _OURS))]
+    theirs = _users_frames(error)
     where = ""
     # All code from `exec` has this file name. From 3.13 on, Python quotes the program of `python -c` for it
     if theirs and theirs[-1].line and theirs[-1].filename != "<string>":

@@ -61,7 +61,9 @@ def test_a_like_that_inserts_a_row_of_its_own_is_green(lesson: Lesson) -> None:
     ("sql", "reason"),
     [
         ("lock table tally; update tally set likes = likes + 1", "regions differ.*share no locks"),
-        pytest.param("insert into tally select count(*), 1 from tally", "replication stops", marks=FURTHER),
+        pytest.param(
+            "insert into tally select count(*), 1 from tally", "replication stops.*needs a key", marks=FURTHER
+        ),
         pytest.param(
             "insert into tally values ('mine', 1)", "like number 2 fails: duplicate key.*needs a new id", marks=FURTHER
         ),

@@ -120,7 +120,11 @@ def test_a_recovery_that_looks_before_it_proposes_is_overtaken_by_the_coordinato
 @pytest.mark.parametrize(
     ("part", "instead", "reason"),
     [
-        (PROPOSE, PROPOSE.replace("abort", "commit"), "Money has appeared.*The coordinator dies"),
+        (
+            PROPOSE,
+            PROPOSE.replace("abort", "commit"),
+            'Money has appeared.*The coordinator dies.*gets "commit prepared',
+        ),
         pytest.param(
             LEARN, f'{LEARN}; zk.delete(f"/{{transaction_id}}")', "Money has disappeared.*zk.delete", marks=FURTHER
         ),

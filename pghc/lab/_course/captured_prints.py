@@ -1,7 +1,7 @@
 """Holds back what a reader's code prints in a check, and keeps only that of the current case.
 
 A check may call the code thousands of times. It calls `new_case` before each case, and stops at the first one that
-fails. So what is left at the end belongs to the counterexample.
+fails. So what is left at the end belongs to the counterexample. While a debugger is active, all output passes.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from typing import Any
 
+from pghc.lab._notebook.debuggers import is_debugging
 from pghc.lab._notebook.extras import current_shell
 
 #: Of a longer output, these first and last lines are shown. With them, the verdict is still on the screen.
@@ -31,10 +32,13 @@ class Output(io.TextIOBase):
         self.was_used = False
         self.keeps_case = False
         self._pieces: list[str] = []
+        self._screen = sys.stdout
 
     def write(self, text: str) -> int:
         if self.closed:  # the reader's code has kept this stream after its check
             return sys.stdout.write(text)
+        if is_debugging():
+            return self._screen.write(text)
         self.was_used = True
         self._pieces.append(text)
         if len(self._pieces) > 3 * KEPT_PIECES:
@@ -42,7 +46,8 @@ class Output(io.TextIOBase):
         return len(text)
 
     def flush(self) -> None:
-        """There is nothing to send on, also after the check."""
+        if not self.closed and is_debugging():
+            self._screen.flush()
 
     def text(self) -> str:
         return "".join(self._pieces)
@@ -133,9 +138,12 @@ def _as_text(output: Output) -> Iterator[None]:
         yield
         return
 
-    def hold_back(message: dict[str, Any]) -> None:
+    def hold_back(message: dict[str, Any]) -> dict[str, Any] | None:
+        if is_debugging():
+            return message
         if text := message["content"].get("data", {}).get("text/plain"):
             output.write(f"{text}\n")
+        return None
 
     shell.display_pub.register_hook(hold_back)
     try:

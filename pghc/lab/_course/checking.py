@@ -6,6 +6,7 @@ import ast
 import html
 import inspect
 import re
+from bdb import BdbQuit
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from functools import wraps
@@ -13,11 +14,13 @@ from textwrap import dedent
 from types import FunctionType
 from typing import TYPE_CHECKING, ParamSpec, Protocol
 
-from pghc.errors import BadInput, PghcError, raised
+from pghc.errors import BadInput, PghcError, _users_frames, raised
 from pghc.lab._course.captured_prints import excerpt, held_back, is_graded
 from pghc.lab._course.endless_loops import Endless, stopping_endless
 from pghc.lab._course.versions import newest
 from pghc.lab._notebook import progress_line
+from pghc.lab._notebook.debuggers import allowing_debuggers, offer_post_mortem
+from pghc.lab._notebook.extras import current_shell
 from pghc.lab._notebook.pod_notes import without_notes
 from pghc.lab._notebook.time_limits import Stuck
 
@@ -31,6 +34,7 @@ P = ParamSpec("P")
 UNANSWERED = "There is no answer yet: write one into the cell above, run it, and run this one again."
 PRINTS_HIDDEN = "A check shows what your answer prints only for a case that fails."
 PRINTED = "In this case, your answer printed:"
+_POST_MORTEM = "To look at your variables at this exception, run %debug in a new cell."
 
 #: The model solutions that `or_model` has put in the place of missing answers.
 _stand_ins: list[object] = []
@@ -170,7 +174,7 @@ def _attempt(
     except BadInput as outdated:
         return Result(False, f"Your answer was not checked: {outdated}")
     answers = [*args, *kwargs.values()]
-    with progress_line.if_long("checking") as tell, held_back(tell) as output, without_notes():
+    with allowing_debuggers(), progress_line.if_long("checking") as tell, held_back(tell) as output, without_notes():
         result = _result_of(lambda: examine(*args, **kwargs), answers)
     if remember:
         _remember(answers, result)
@@ -199,14 +203,32 @@ def _result_of(examine: Callable[[], str], answers: list[object]) -> Result:
             return Result(True, examine())
     except NotImplementedError:
         return Result(None, UNANSWERED)
-    except Wrong as wrong:
-        return Result(False, str(wrong), wrong.picture, _trace=wrong.trace)
-    except (Stuck, Endless) as stuck:
-        return Result(False, f"Your answer never ends: {stuck}")
-    except PghcError as error:  # of the cluster: a run counts those of the answer
+    except (Exception, Endless) as error:
+        cause = _readers_exception(error)
+        if isinstance(cause, BdbQuit):
+            return Result(None, "You have left the debugger, so your answer was not checked.")
+        result = _red_result(error)
+        if cause and current_shell() and not is_graded():
+            offer_post_mortem(cause)
+            return replace(result, text=f"{result.text}\n{_POST_MORTEM}")
+        return result
+
+
+def _red_result(error: BaseException) -> Result:
+    if isinstance(error, Wrong):
+        return Result(False, str(error), error.picture, _trace=error.trace)
+    if isinstance(error, Stuck | Endless):
+        return Result(False, f"Your answer never ends: {error}")
+    if isinstance(error, PghcError):  # of the cluster: a run counts those of the answer
         return Result(False, f"Your answer could not be judged. {error}")
-    except Exception as error:  # raised by the answer itself
-        return Result(False, f"Your answer raised {raised(error)}")
+    return Result(False, f"Your answer raised {raised(error)}")
+
+
+def _readers_exception(error: BaseException | None) -> BaseException | None:
+    """The error or the first of its causes that has passed through the reader's code."""
+    while error is not None and (isinstance(error, Wrong) or not _users_frames(error)):
+        error = error.__cause__
+    return error
 
 
 def expect(found: object, expected: object, given: str, because: str) -> None:

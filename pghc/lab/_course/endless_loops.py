@@ -16,6 +16,8 @@ from contextlib import contextmanager
 from textwrap import shorten
 from types import CodeType, FrameType, FunctionType
 
+from pghc.lab._notebook.debuggers import is_debugging
+
 #: The limits of one call. A loop that computes reaches the first, and a loop that sleeps the second.
 PROCESSOR_SECONDS = 3.0
 SECONDS = 20.0
@@ -30,7 +32,7 @@ class Endless(BaseException):
 def stopping_endless(answers: Iterable[object]) -> Iterator[None]:
     """Raise `Endless` in a call of any function among ``answers`` that exceeds the limits."""
     codes = {answer.__code__ for answer in answers if isinstance(answer, FunctionType)}
-    if not codes or threading.current_thread() is not threading.main_thread():
+    if not codes or is_debugging() or threading.current_thread() is not threading.main_thread():
         yield
         return
     began = time.monotonic()
@@ -55,6 +57,9 @@ class _Watch:
         self._since = self._processor_since = 0.0
 
     def look(self, _signal: int, innermost: FrameType | None) -> None:
+        if is_debugging():  # a step of the debugger must not lead into this handler, either
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            return
         stack = traceback.walk_stack(innermost)
         calls = [frame for frame, _ in stack if frame.f_code in self._codes]
         call = calls[-1] if calls else None

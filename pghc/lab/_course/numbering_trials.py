@@ -6,7 +6,7 @@ After each trial, n requests must have the numbers 1 to n, and each request must
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from contextlib import ExitStack, closing, contextmanager, suppress
 from itertools import count
 from numbers import Integral
@@ -17,7 +17,7 @@ from pghc.errors import raised
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong
 from pghc.lab._course.interruptible_clients import Client, Interruption
-from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._notebook.time_limits import ends_within, in_thread, is_set_within
 from pghc.lab.database import Database
 
 __all__ = ["Trials", "clients_of"]
@@ -108,7 +108,7 @@ class Trials:
             victim.interruption = interruption
             future = self._start(victim, request)
             future.add_done_callback(lambda _: interruption.reached.set())
-            interruption.reached.wait(ANSWER_SECONDS)
+            is_set_within(interruption.reached, ANSWER_SECONDS)
             if interruption.call:
                 self._meanwhile(victim, request, interruption)
             interruption.resumed.set()
@@ -154,12 +154,12 @@ class Trials:
 
     def _finish(self, client: Client, request: str, future: Future[object]) -> None:
         asks = f"{client.region} asks for {request}"
-        if not wait([future], ANSWER_SECONDS).done:
+        if not ends_within(future, ANSWER_SECONDS):
             self._story.append(f"{asks} and waits.")
             raise Wrong(f"Your function did not return within {ANSWER_SECONDS:g} s.")
         if error := future.exception():
             self._story.append(f"{asks} and fails.")
-            raise Wrong(f"Your function raised {raised(error)}.")
+            raise Wrong(f"Your function raised {raised(error)}.") from error
         answer = future.result()
         self._story.append(f"{client.region} gets {answer!r} for {request}.")
         if not isinstance(answer, Integral):

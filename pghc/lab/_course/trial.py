@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from contextlib import suppress
 from typing import Literal
 
@@ -13,7 +13,7 @@ from pghc.errors import raised
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong
 from pghc.lab._course.interruptible_clients import Client, Interruption
-from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._notebook.time_limits import ends_within, in_thread, is_set_within
 
 Work = Callable[[], object]
 Loss = Literal["request", "reply"] | None
@@ -26,13 +26,13 @@ MOST_CALLS = 12
 
 
 class Trial:
-    """``description``: for the line of progress. The ZooKeeper calls of the ``watched`` clients become steps."""
+    """``description``: for the line of progress. The calls of the ``watched`` clients become steps."""
 
     def __init__(self, description: str, watched: Iterable[Client] = ()) -> None:
         new_case(description)
         self.steps: list[str] = []
         for client in watched:
-            client._tell = self.note
+            client._tell = client._tell_sql = self.note
 
     def note(self, sentence: str) -> None:
         self.steps.append(sentence)
@@ -50,13 +50,13 @@ class Trial:
         client.interruption = interruption
         running = in_thread(lambda: _with_retries(work))
         running.add_done_callback(lambda _: interruption.reached.set())
-        interruption.reached.wait(ANSWER_SECONDS)
+        is_set_within(interruption.reached, ANSWER_SECONDS)
         if interruption.call:
             what = f"loses the {interruption.lose} of" if interruption.lose else "is paused after"
             self.note(f"Your function {what} {interruption.call}.")
         else:
             client.interruption = None
-            wait([running], ANSWER_SECONDS)
+            ends_within(running, ANSWER_SECONDS)
         self.end_session(client)
         return running
 
@@ -76,13 +76,13 @@ class Trial:
             self.note(f"The session in {client.region} expires, and ZooKeeper deletes its ephemeral nodes.")
 
     def result(self, running: Future[object]) -> object:
-        if not wait([running], ANSWER_SECONDS).done:
+        if not ends_within(running, ANSWER_SECONDS):
             raise self.wrong(f"Your function did not return within {ANSWER_SECONDS:g} s.")
         error = running.exception()
         if isinstance(error, NotImplementedError):
             raise error
         if error:
-            raise self.wrong(f"Your function raised {raised(error)}.")
+            raise self.wrong(f"Your function raised {raised(error)}.") from error
         return running.result()
 
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from concurrent.futures import wait
 from functools import partial
 
 from pghc.chain import ROOT, Row, extend
 from pghc.cluster.connections import Connection
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
-from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._notebook.time_limits import ends_within, in_thread
 from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, _mistake
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -46,7 +45,7 @@ def ordered_write(lab: Lab, answer: Write) -> str:
         db.settle()
         began = time.monotonic()
         _write_at_once(db, answer, second, first.hash)
-        delay = LATE_SECONDS + time.monotonic() - began  # longer than any fixed pause of the answer
+        delay = LATE_SECONDS + min(time.monotonic() - began, PROMPT_SECONDS)  # longer than any fixed pause
         db.settle()
         _write_after(db, answer, last, late, delay)
     return f"You waited for an entry that came {delay:.0f} s late, and your entry and its comment commit together."
@@ -56,7 +55,7 @@ def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> No
     """Let the answer write ``entry``, whose predecessor is there."""
     new_case(f"entry {entry.zk_id}, which need not wait")
     writing = in_thread(_call(db, answer, entry))
-    if not wait([writing], timeout=PROMPT_SECONDS).done or isinstance(writing.exception(), TimeoutError):
+    if not ends_within(writing, PROMPT_SECONDS) or isinstance(writing.exception(), TimeoutError):
         there = f"Entry {entry.zk_id - 1} is there" if previous else "Entry 1 has no predecessor"
         raise Wrong(f"{there}, so the writer of entry {entry.zk_id} has nothing to wait for. But you waited.")
     writing.result()
@@ -68,13 +67,13 @@ def _write_after(db: Database, answer: Write, entry: Row, late: Row, delay: floa
     new_case(f"entry {entry.zk_id}, whose predecessor is late")
     writing = in_thread(_call(db, answer, entry))
     what = f"You had the number {entry.zk_id}, and entry {late.zk_id} was still on its way"
-    has_ended = wait([writing], timeout=delay).done
-    if has_ended and writing.exception():
-        raise Wrong(f"{what}. You raised {writing.exception()!r} in place of waiting for it.")
+    has_ended = ends_within(writing, delay)
+    if has_ended and (error := writing.exception()):
+        raise Wrong(f"{what}. You raised {error!r} in place of waiting for it.") from error
     if has_ended or _inserts(db, entry):
         raise Wrong(f"{what}. You wrote without it. Wait for exactly that entry, and never write after a timeout.")
     db[late.node_id].execute("insert into chain values (%s, %s, %s)", late)
-    if not wait([writing], timeout=ANSWER_SECONDS).done:
+    if not ends_within(writing, ANSWER_SECONDS):
         raise Wrong(f"{what}. {ANSWER_SECONDS:g} s after it was sent, you still waited.")
     writing.result()
     _examine(db, entry, late.hash)

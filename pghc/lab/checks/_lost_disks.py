@@ -8,7 +8,6 @@ that the table has had, also from those in the middle of an overtaken or failed 
 from __future__ import annotations
 
 from collections.abc import Callable
-from concurrent.futures import wait
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -21,7 +20,7 @@ from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.numbering_trials import clients_of
 from pghc.lab._course.trial import Trial, Work, interruptions, with_steps
-from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._notebook.time_limits import ends_within, in_thread
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 
@@ -111,7 +110,7 @@ class _Bank:
         self._begin("one payment overtakes another", self._primary, rival)
         slow = self.trial.interrupt(self._primary, interruption, self._payment(self._primary, f"slow{interruption.at}"))
         fast = in_thread(self._payment(rival, f"fast{interruption.at}"))
-        wait([fast], OVERTAKING_SECONDS)
+        ends_within(fast, OVERTAKING_SECONDS)
         self.trial.resume(self._primary, slow)
         self.trial.result(fast)
         self._examine()
@@ -145,8 +144,6 @@ class _Bank:
 
     def _begin(self, description: str, *clients: Client) -> None:
         self._scenes.append(_Scene(Trial(description, clients)))
-        for client in clients:
-            client._tell_sql = self.trial.note
 
     def _payment(self, client: Client, payer: str) -> Work:
         def attempt() -> None:

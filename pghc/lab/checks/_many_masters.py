@@ -18,6 +18,11 @@ if TYPE_CHECKING:
 __all__ = ["least_order", "unordered_like"]
 
 LIKES = "select sum(likes) from tally"
+ADVICE_ON_ROWS = "Regions send rows, not statements, and share no locks. Let each like write a row of its own."
+ADVICE_ON_KEYS = (
+    "Each like adds a row, as it should. It must also leave the other rows alone, and needs a key that no other region "
+    "can choose. A key that is counted, or drawn from a small range, can repeat."
+)
 #: The regions of `explore` share one server. There these values never repeat, but on two servers they can.
 OF_ONE_SERVER = re.compile(
     r"\b(now|\w*timestamp|timeofday|localtime|\w*_time|txid_\w+|pg_current_\w+|pg_backend_pid)\b", re.IGNORECASE
@@ -36,13 +41,11 @@ def unordered_like(lab: Lab, schema: str, like: str) -> str:
     if not isinstance(like, str):
         raise Wrong(f"`LIKE` is {like!r}. Give it SQL as a string.")
     _refuse_values_of_the_server(like)
-    _counts_one_each(lab, schema, like)
+    adds_rows = _like_three_times(lab, schema, like) >= 3
     [case] = _explored(schema, {"like": like}, ()).cases
     if case.plain != "safe":
-        raise Wrong(
-            f"Your `like` counts on one primary, but not with plain replication. {_story(case)}\n"
-            "Regions send rows, not statements, and share no locks. Let each like write a row of its own."
-        )
+        what = f"Your `like` counts on one primary, but not with plain replication. {_story(case)}"
+        raise Wrong(f"{what}\n{ADVICE_ON_KEYS if adds_rows else ADVICE_ON_ROWS}")
     return "Your likes commute: every order of arrival gives the same sum, and no region waits."
 
 
@@ -61,7 +64,8 @@ def _refuse_values_of_the_server(like: str) -> None:
         )
 
 
-def _counts_one_each(lab: Lab, schema: str, like: str) -> None:
+def _like_three_times(lab: Lab, schema: str, like: str) -> int:
+    """The number of rows after three likes on one primary. Raises `Wrong` unless each like adds one to the sum."""
     with lab.database(schema) as db, db.connect(db.regions[0]) as connection:
         connection.execute("set statement_timeout = '10s'")
         for expected in (1, 2, 3):
@@ -76,6 +80,7 @@ def _counts_one_each(lab: Lab, schema: str, like: str) -> None:
                 raise Wrong(what + hint) from error
             if found != expected:
                 raise Wrong(f"On one primary, `{LIKES}` gives {found} after like number {expected}. Each must add one.")
+        return connection.execute("select from tally").rowcount
 
 
 @checker

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import permutations
 
 from pghc.lab._course.captured_prints import new_case
@@ -25,12 +25,14 @@ _REPLY_TO = {
 
 
 @checker
-def visible(visible: Callable[[list[Comment]], list[str]]) -> str:
+def visible(visible: Callable[[list[Comment]], Iterable[str]]) -> str:
     """`visible` gives the ids of the comments that may be shown, none before the one that it answers."""
     for size in range(len(_REPLY_TO) + 1):
         for arrived in permutations(_REPLY_TO, size):
             new_case()
             shown: object = visible(_comments(arrived))
+            if isinstance(shown, Iterable) and not isinstance(shown, str):
+                shown = list(shown)
             if not isinstance(shown, list) or not all(isinstance(name, str) for name in shown):
                 raise Wrong(f"Return a list of ids, not {shown!r}.")
             if mistake := _mistake(arrived, shown):

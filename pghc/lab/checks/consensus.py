@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from numbers import Integral
 from typing import Any
@@ -76,8 +76,9 @@ def may_continue(may_go_on: Callable[[list[list[str]], int], list[str] | None]) 
     for groups, total, expected, because in cases:
         new_case()
         found: object = may_go_on([list(group) for group in groups], total)
-        answer = sorted(found) if found and isinstance(found, list | tuple | set) else found or None
-        expect(answer, expected, f"groups {groups} of {total} servers", because)
+        if isinstance(found, Iterable) and not isinstance(found, str):
+            found = sorted(found)
+        expect(found or None, expected, f"groups {groups} of {total} servers", because)
     return (
         "At most one group may continue, whatever happens to the network. That is one half of consensus. "
         "The other half is to refuse old leaders and to keep their decisions."

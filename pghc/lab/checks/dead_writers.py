@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Mapping
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from contextlib import ExitStack
 from functools import partial
 from typing import Any, TypeVar
@@ -17,7 +16,7 @@ from pghc.core.chain import START, Row, following
 from pghc.errors import raised
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
-from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._notebook.time_limits import ends_within, in_thread
 from pghc.lab._shared_connections import shared
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -30,6 +29,7 @@ Fill = Callable[[Mapping[str, Connection], KazooClient, str, int], object]
 Write = Callable[[Connection, int, str], object]
 
 ANSWER_SECONDS = 20.0
+_POLL_SECONDS = 0.02
 KEEP_OPEN = "Leave it open for the caller. `with connection:` closes it, and `with connection.transaction():` does not."
 INSERT = "insert into chain values (%s, %s, %s)"
 NOTICE = "create table notice (id int primary key, body text, token bigint); insert into notice values (1, '', 0)"
@@ -164,18 +164,19 @@ def _compare(connection: Connection, story: str, found: object, allowed: bool, b
 
 def _until_blocked(holder: Connection, waiter: Connection, running: Future[Any]) -> bool:
     """Wait until the reader's call waits for a lock, or has ended. Returns False if it does neither in time."""
-    deadline = time.monotonic() + ANSWER_SECONDS
-    while time.monotonic() < deadline and not wait([running], 0.02).done:
+    for _ in range(round(ANSWER_SECONDS / _POLL_SECONDS)):
+        if ends_within(running, _POLL_SECONDS):
+            break
         if holder.execute("select unnest(pg_blocking_pids(%s))", [waiter.info.backend_pid]).fetchone():
             return True
     return running.done()
 
 
 def _result(running: Future[T], story: str) -> T:
-    if not wait([running], ANSWER_SECONDS).done:
+    if not ends_within(running, ANSWER_SECONDS):
         raise Wrong(f"{story} Your function did not return within {ANSWER_SECONDS:g} s.")
     if error := running.exception():
-        raise Wrong(f"{story} Your function raised {raised(error)}.")
+        raise Wrong(f"{story} Your function raised {raised(error)}.") from error
     return running.result()
 
 

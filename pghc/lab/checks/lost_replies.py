@@ -72,6 +72,8 @@ def _try_retry(retry: Callable[[Send, int], object], endings: Sequence[Ending]) 
         found = repr(retry(send, len(endings)))
     except (NotCommitted, MaybeCommitted) as error:
         found = type(error).__name__
+    if len(sent) > len(needed):  # the answer has caught the check's own exception
+        raise Wrong(f"{story} You call it once more.")
     if len(sent) < len(needed):
         raise Wrong(f"{story} You give up after {len(sent)} of these attempts.")
     if MaybeCommitted in needed and len(set(sent[needed.index(MaybeCommitted) :])) > 1:

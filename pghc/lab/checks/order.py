@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from functools import partial
 
 import psycopg
@@ -14,7 +14,7 @@ from pghc.chain import ROOT, Row, extend, link, successor
 from pghc.cluster.connections import Connection
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
-from pghc.lab._notebook.time_limits import Stuck, in_thread, in_threads
+from pghc.lab._notebook.time_limits import Stuck, ends_within, in_thread, in_threads
 from pghc.lab.checks.chain import ANSWER_SECONDS, CHAIN, append_in_turn
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -59,10 +59,10 @@ def _without_predecessor(db: Database, region: str, append: Callable[[], int]) -
     new_case("an append while another entry is on its way")
     missing = successor(chain_of(db, region)[-1], db.regions[0])
     appending = in_thread(append)
-    if wait([appending], timeout=SLACK_SECONDS).done and not isinstance(appending.exception(), TimeoutError):
+    if ends_within(appending, SLACK_SECONDS) and not isinstance(appending.exception(), TimeoutError):
         return appending.result()
     db[missing.node_id].execute(_INSERT, missing)  # ends the wait
-    if not wait([appending], timeout=ANSWER_SECONDS).done:
+    if not ends_within(appending, ANSWER_SECONDS):
         raise Stuck(f"your function has not returned in {region}", "To stop it, restart the kernel.")
     raise Wrong(
         "You wait for the previous entry, so you are one step ahead: that is the next exercise. "
@@ -89,14 +89,16 @@ def wait_for(lab: Lab, answer: Wait) -> str:
             db[here].execute(_INSERT, chain[3])
             new_case("an entry that arrives late")
             waiting = in_thread(partial(answer, db.connect(here), 3, ANSWER_SECONDS))
-            if wait([waiting], timeout=late).done:
+            if ends_within(waiting, late):
                 what = f"{here} had the entries 1, 2 and 4, and you were to wait {ANSWER_SECONDS:g} s for entry 3"
-                raise Wrong(f"{what}. But you {_ending(waiting)} before it arrived. Wait for exactly that entry.")
+                what += f". But you {_ending(waiting)} before it arrived"
+                raise Wrong(f"{what}. Wait for exactly that entry.") from waiting.exception()
         db.settle()
-        if not wait([waiting], timeout=SLACK_SECONDS).done:
+        if not ends_within(waiting, SLACK_SECONDS):
             raise Wrong(f"Entry 3 arrived late, and {SLACK_SECONDS:g} s later you still waited. Look again more often.")
         if waiting.exception() or waiting.result() != chain[2].hash:
-            raise Wrong(f"Entry 3 arrived late with the hash {chain[2].hash}, and you {_ending(waiting)}.")
+            what = f"Entry 3 arrived late with the hash {chain[2].hash}"
+            raise Wrong(f"{what}, and you {_ending(waiting)}.") from waiting.exception()
     return "You wait for exactly that entry, and you give up with an error if it does not come."
 
 
@@ -117,14 +119,14 @@ def _never_arrives(db: Database, region: str, answer: Wait) -> float:
     what = f"A cut link kept entry 3 from {region}, and the writer of entry 4 had a timeout of {TIMEOUT_SECONDS:g} s"
     began = time.monotonic()
     waiting = in_thread(partial(answer, db[region], 3, TIMEOUT_SECONDS))
-    if not wait([waiting], timeout=TIMEOUT_SECONDS + SLACK_SECONDS).done:
+    if not ends_within(waiting, TIMEOUT_SECONDS + SLACK_SECONDS):
         raise Wrong(f"{what}. After {TIMEOUT_SECONDS + SLACK_SECONDS:g} s you still waited. Raise TimeoutError.")
     if isinstance(waiting.exception(), TimeoutError):
         if (waited := time.monotonic() - began) < 0.8 * TIMEOUT_SECONDS:
             raise Wrong(f"{what}. You gave up after only {waited:.1f} s.")
-        return waited
+        return min(waited, TIMEOUT_SECONDS + SLACK_SECONDS)  # any more was spent at a breakpoint
     if waiting.exception():
-        raise Wrong(f"{what}. You {_ending(waiting)}. Raise TimeoutError.")
+        raise Wrong(f"{what}. You {_ending(waiting)}. Raise TimeoutError.") from waiting.exception()
     db[region].execute(_INSERT, Row(4, region, link(4, region, waiting.result() or ROOT)))
     rows = {row for each in db.regions for row in chain_of(db, each)}
     raise Wrong(

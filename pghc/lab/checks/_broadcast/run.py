@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -17,7 +17,7 @@ from pghc.lab._broadcast_properties import first_broken
 from pghc.lab._course.checking import Wrong
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.trial import ANSWER_SECONDS, with_steps
-from pghc.lab._notebook.time_limits import in_thread
+from pghc.lab._notebook.time_limits import ends_within, in_thread, is_set_within
 from pghc.lab.checks._broadcast.banks import Banks, Payment
 
 Broadcast = Callable[[KazooClient, str, str], object]
@@ -109,7 +109,7 @@ class BroadcastRun:
     def reaches(self, call: RunningCall, interruption: Interruption) -> bool:
         """Wait until the call is interrupted. False if it has ended first."""
         call.future.add_done_callback(lambda _: interruption.reached.set())
-        interruption.reached.wait(ANSWER_SECONDS)
+        is_set_within(interruption.reached, ANSWER_SECONDS)
         call.client.interruption = None
         return interruption.call is not None
 
@@ -126,16 +126,18 @@ class BroadcastRun:
     def finish(self, call: RunningCall) -> None:
         """Wait until the call has returned. Raises `Wrong` if it fails or hangs."""
         regions = [call.client.region]
-        if not wait([call.future], ANSWER_SECONDS).done:
+        if not ends_within(call.future, ANSWER_SECONDS):
             what = f"{call.who} has not returned within {ANSWER_SECONDS:g} s"
             raise self._wrong(f"Validity is broken. {what}. Does it wait for a process that has stopped?", regions)
         error = call.future.exception()
         if isinstance(error, NotImplementedError):
             raise error
         if isinstance(error, KazooException | psycopg.Error):
-            raise self._wrong(f"Validity is broken. {call.who} fails each time, with {raised(error)}", regions)
+            raise self._wrong(
+                f"Validity is broken. {call.who} fails each time, with {raised(error)}", regions
+            ) from error
         if error:
-            raise self._wrong(f"Validity is broken. {call.who} fails with {raised(error)}", regions)
+            raise self._wrong(f"Validity is broken. {call.who} fails with {raised(error)}", regions) from error
         self._end_session(call)
 
     def judge(self, *caught_up: str) -> None:

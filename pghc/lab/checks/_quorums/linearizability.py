@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
 import math
+import sys
 from collections.abc import Callable, Iterator
 from random import Random
 
@@ -25,21 +27,29 @@ HISTORIES = {0: 1, 1: 20, 2: 100, 3: 400, 4: 1000, 5: 1000, 6: 400, 7: 30}
 @checker
 def linearizability(answer: Checker) -> str:
     """``answer`` tells the linearizable histories of a register from the others."""
-    verdicts = [_compare(answer, history) for history in generated()]
+    call_class = _call_class_of(answer)
+    verdicts = [_compare(answer, history, call_class) for history in generated()]
     return f"Your checker is right about {len(verdicts):,} histories, of which {sum(verdicts):,} are linearizable."
 
 
-def _compare(answer: Checker, history: list[Call]) -> bool:
+def _call_class_of(answer: Checker) -> Callable[..., Call]:
+    """The class `Call` of the reader's notebook or file, because the answer may test for it. Without one, ours."""
+    names = getattr(inspect.unwrap(answer), "__globals__", vars(sys.modules["__main__"]))
+    theirs = names.get("Call")
+    return theirs if isinstance(theirs, type) and getattr(theirs, "__match_args__", ()) == Call._fields else Call
+
+
+def _compare(answer: Checker, history: list[Call], call_class: Callable[..., Call]) -> bool:
     """Whether the history is linearizable. Raises `Wrong` unless ``answer`` says the same."""
     new_case(f"histories of {len(history)} calls")
     expected = linearization(history) is not None
     try:
-        found = answer(history.copy())
+        found = answer([call_class(*call) for call in history])
     except NotImplementedError:
         raise
     except Exception as error:
         raise _wrong(f"Your function raised {raised(error)}.", history) from error
-    if not isinstance(found, bool):
+    if found not in (True, False):  # 1 and NumPy's True are equal to True
         raise _wrong(f"Your function returns {found!r} instead of True or False.", history)
     if found != expected:
         truth = "linearizable" if expected else "not linearizable"

@@ -55,4 +55,6 @@ def _shortest(servers: Servers, read: Read, schedule: list[Step], first: Wrong) 
 
 def _wrong(failure: str, run: Run) -> Wrong:
     picture = histories({"The calls of this run": run.history}) if run.history_is_wrong else None
-    return Wrong(with_steps(failure, run.sentences), picture)
+    wrong = Wrong(with_steps(failure, run.sentences), picture)
+    wrong.__cause__ = run.exception  # for %debug
+    return wrong

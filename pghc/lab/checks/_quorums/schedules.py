@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import math
 import threading
+from bdb import BdbQuit
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
 from typing import Any, NamedTuple
+
+from psycopg import sql
 
 from pghc.errors import raised
 from pghc.lab._register import Call, explanation, linearization
@@ -77,6 +80,7 @@ class Run:
     def __init__(self, servers: Servers, read: Read, schedule: Sequence[Step], delay: float = 0.1) -> None:
         self.history: list[Call] = []
         self.sentences: list[str] = []
+        self.exception: BaseException | None = None  # of the reader's function
         self._servers = servers
         self._delay = delay
         self._read_function = read
@@ -96,6 +100,7 @@ class Run:
             if not self.history_is_wrong:
                 self._read_on_another_computer()
         except Failure as failure:
+            self.exception = failure.__cause__
             return str(failure)
         if self.history_is_wrong:
             return f"This history is not linearizable. {explanation(self.history)}."
@@ -134,14 +139,18 @@ class Run:
         self._unfinished.remove(write)
 
     def _read(self, read: _Read) -> None:
-        def quorum(statement: str, values: Any = None) -> list[Row | None]:
+        def quorum(statement: str | bytes | sql.Composable, values: Any = ()) -> list[Row | None]:
+            if isinstance(statement, sql.Composable):
+                statement = statement.as_string()
+            if isinstance(statement, bytes):
+                statement = statement.decode()
             return self._quorum(read, statement, values)
 
         self.sentences.append(f"{read.client} calls your read.")
         start = next(self._clock)
         try:
             value = self._read_function(quorum)
-        except NotImplementedError:
+        except (NotImplementedError, BdbQuit):
             raise
         except Exception as error:
             raise Failure(f"{read.client}'s read raised {raised(error)}.") from error

@@ -1,0 +1,68 @@
+"""Notices pdb and JupyterLab's debugger, so that a person at a prompt is not taken for code that never ends."""
+
+from __future__ import annotations
+
+import pdb
+import sys
+import threading
+import traceback
+from bdb import Bdb
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType
+from typing import Any
+
+from pghc.lab._notebook.extras import current_shell
+
+#: A debugger has shown itself in the current block of `allowing_debuggers`.
+_was_seen = threading.Event()
+
+
+@contextmanager
+def allowing_debuggers() -> Iterator[None]:
+    """Let ``breakpoint()`` stop in the block. A kernel ignores that call while JupyterLab's debugger is off."""
+    hook = sys.breakpointhook
+    kernel = _kernel()
+    _was_seen.clear()
+    if getattr(getattr(kernel, "debugger", None), "is_started", False):
+        _was_seen.set()
+    elif kernel and kernel.get_parent().get("content", {}).get("allow_stdin"):
+        sys.breakpointhook = pdb.set_trace
+    elif kernel:  # no person is there, as in marking, so a forgotten breakpoint must do no harm
+        sys.breakpointhook = lambda *_, **__: None
+    try:
+        yield
+    finally:
+        sys.breakpointhook = hook
+        _was_seen.clear()
+
+
+def is_debugging() -> bool:
+    """Whether a debugger is active. pdb counts as active from its first output to the end of the check."""
+    if isinstance(getattr(sys.gettrace(), "__self__", None), Bdb):
+        _was_seen.set()
+    if sys.version_info >= (3, 14) and sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID) == "bdbtracer":
+        _was_seen.set()
+    return _was_seen.is_set()
+
+
+def is_at_breakpoint() -> bool:
+    """Whether a debugger has stopped some thread, and waits for its user."""
+    if getattr(getattr(_kernel(), "debugger", None), "stopped_threads", None):
+        return True
+    return any(_is_in_pdb(frame) for frame in sys._current_frames().values())
+
+
+def offer_post_mortem(error: BaseException) -> None:
+    """Let ``%debug`` and ``pdb.pm()`` find this exception, as if it had not been caught."""
+    sys.last_type, sys.last_value, sys.last_traceback = type(error), error, error.__traceback__
+    if sys.version_info >= (3, 12):
+        sys.last_exc = error
+
+
+def _kernel() -> Any:
+    return getattr(current_shell(), "kernel", None)
+
+
+def _is_in_pdb(innermost: FrameType) -> bool:
+    return any(frame.f_globals.get("__name__") == "pdb" for frame, _ in traceback.walk_stack(innermost))
