@@ -111,6 +111,10 @@ def test_a_record_that_commits_before_its_command_breaks_agreement_in_a_crash(ex
         ({"zk.create(": "zk.create_async("}, "Validity.*The request of zk.create"),
         ({"suppress(IntegrityError)": "suppress()"}, "Validity.*fails each time, with CheckViolation"),
         ({"suppress(IntegrityError)": "suppress(Exception)"}, "Agreement.*It raises DiskFull"),
+        (
+            {"zk.create(": "for _ in range(3):\n        with suppress(Exception): return zk.create("},
+            "Validity.*in a row",
+        ),
         ({'zk.sync("/log")': ""}, "Agreement|Validity"),
         ({LOCK: "", "(%s, %s)": "(%s, %s) on conflict do nothing"}, "Integrity.*two deliverers"),
     ],

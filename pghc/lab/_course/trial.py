@@ -63,7 +63,7 @@ class Trial:
     def resume(self, client: Client, running: Future[object]) -> object:
         """Let the interrupted function continue. After a lost message, it is called again unless it retries itself."""
         if interruption := client.interruption:
-            self.note(f"The first call continues{' with ConnectionLoss' if interruption.lose else ''}.")
+            self.note(f"The interrupted call continues{' with ConnectionLoss' if interruption.lose else ''}.")
             interruption.resumed.set()
         result = self.result(running)
         client.interruption = None

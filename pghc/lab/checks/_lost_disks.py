@@ -8,6 +8,7 @@ that the table has had, also from those in the middle of an overtaken or failed 
 from __future__ import annotations
 
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -19,6 +20,7 @@ from pghc.cluster.connections import Connection
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.numbering_trials import clients_of
+from pghc.lab._course.streaks import Streak, lost_requests
 from pghc.lab._course.trial import Trial, Work, interruptions, with_steps
 from pghc.lab._notebook.time_limits import ends_within, in_thread
 from pghc.lab.database import Database
@@ -51,12 +53,13 @@ def logged_payments(lab: Lab, pay: Pay, restore: Restore) -> str:
         with closing(Client(db, clients[1].region)) as rival:
             for interruption in interruptions(None):
                 bank.pay_at_once(rival, interruption)
+            bank.pay_with_bad_luck(rival)
         bank.pay_with_loss("dan", Interruption(1, "reply"))
         bank.pay("carol")
         _lose_last_payment(lab, bank, "alice", clients[1], clients[0])
         for past in sorted(bank.states, key=len):
             bank.lose_disk(clients[1], list(past))
-        if not db.zookeeper(clients[1].region).get_children("/"):
+        if not clients[1].changes:
             raise Wrong("ZooKeeper holds nothing. A new primary cannot read your Python variables.")
     return f"All {len(bank.acknowledged)} acknowledged payments have survived {bank.lost_disks} lost disks."
 
@@ -113,6 +116,26 @@ class _Bank:
         ends_within(fast, OVERTAKING_SECONDS)
         self.trial.resume(self._primary, slow)
         self.trial.result(fast)
+        self._examine()
+
+    def pay_with_bad_luck(self, rival: Client) -> None:
+        """One payment loses many requests in a row. Then ``rival`` overtakes another one before each of its changes."""
+        self._begin("a payment fails many times in a row", self._primary, rival)
+        rivals: list[Future[object]] = []
+
+        def overtake(_call: str) -> None:
+            if all(each.done() for each in rivals):  # otherwise it waits for a lock
+                rivals.append(in_thread(self._payment(rival, f"quick{len(rivals)}")))
+                ends_within(rivals[-1], OVERTAKING_SECONDS)
+
+        self._primary.interruption = lost_requests(self.trial.note)
+        self.trial.call(self._payment(self._primary, "erin"))
+        self.trial.end_session(self._primary)
+        self._primary.interruption = Streak(overtake)
+        self.trial.call(self._payment(self._primary, "frank"))
+        self._primary.interruption = None
+        for each in rivals:
+            self.trial.result(each)
         self._examine()
 
     def pay_with_loss(self, payer: str, interruption: Interruption) -> None:

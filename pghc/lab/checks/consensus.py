@@ -41,7 +41,7 @@ def take_number(lab: Lab, take: Callable[[KazooClient], int]) -> str:
             [found] = in_threads({region: partial(take_some, region, 1)}, ANSWER_SECONDS)[region]
             if isinstance(found, bool) or not isinstance(found, Integral):
                 raise Wrong(f"Return the number as an int, not {found!r}.")
-            if not clients[region].get_children("/"):
+            if not clients[region].get_children("/") and not clients[region].exists("/").version:
                 raise Wrong("You have created no node in ZooKeeper, so a client on another machine knows nothing.")
             because = "ZooKeeper counts from 0, and the chain from 1" if found == expected - 1 else "all share a count"
             expect(found, expected, f"request {expected}, by a client in {region},", because)

@@ -23,16 +23,19 @@ TABLES = """
 
     create schema observer;
     create table observer.executed (place serial, name text);
-    create table observer.disk_is_full_for (name text);
+    create table observer.unlucky (name text);
     create sequence observer.attempts;
     create function observer.note() returns trigger language plpgsql as $$
     declare
         newest text := new.history[cardinality(new.history)];
     begin
-        if newest in (table observer.disk_is_full_for) then
-            if nextval('observer.attempts') = 1 then
-                raise disk_full using message = 'No space left on device';
-            end if;
+        if newest in (table observer.unlucky) then
+            case nextval('observer.attempts')
+                when 1 then raise disk_full;
+                when 2 then raise query_canceled;
+                when 3 then raise deadlock_detected;
+                else null;
+            end case;
         end if;
         insert into observer.executed (name) values (newest);
         return null;
@@ -50,6 +53,7 @@ class Payment:
     name: str
     change: str
     twin: bool = False
+    comment: str = ""  # before the SQL
 
     @property
     def id(self) -> str:
@@ -57,7 +61,8 @@ class Payment:
 
     @property
     def command(self) -> str:
-        return f"update account set balance = balance {self.change}, history = history || '{self.name}'::text"  # noqa: S608 (our own constants)
+        changes = f"balance = balance {self.change}, history = history || '{self.name}'::text"
+        return f"{self.comment}update account set {changes}"  # noqa: S608 (our own constants)
 
 
 class Banks:
@@ -78,9 +83,9 @@ class Banks:
             found[region] = [name for (name,) in rows]
         return found
 
-    def fill_disk(self, region: str, payment: Payment) -> None:
-        """Let the first attempt at this payment fail in this region."""
-        self._connections[region].execute("insert into observer.disk_is_full_for values (%s)", [payment.name])
+    def fail_for_a_while(self, region: str, payment: Payment) -> None:
+        """Let the first attempts at this payment fail in this region, each with another error of the server."""
+        self._connections[region].execute("insert into observer.unlucky values (%s)", [payment.name])
 
     def has_waiting_lock(self, region: str) -> bool:
         waiting = "select from pg_stat_activity where datname = current_database() and pg_blocking_pids(pid) <> '{}'"

@@ -9,7 +9,9 @@ from pghc.lab import election
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import CONNECT_SECONDS, Client, Interruption
+from pghc.lab._course.streaks import Streak, lost_requests
 from pghc.lab._course.trial import LOSSES, interruptions
+from pghc.lab._notebook.time_limits import ends_within
 from pghc.lab.checks._broadcast.banks import Banks, Payment
 from pghc.lab.checks._broadcast.run import Broadcast, BroadcastRun, Deliver, RunningCall
 from pghc.lab.database import Database
@@ -22,6 +24,8 @@ INTEREST = Payment("interest", "* 2")
 SALARY = Payment("salary", "+ 1000")
 CAR = Payment("car", "- 500")
 NO_AMOUNT = Payment("no-amount", "- null")
+#: A command may contain any separator that an answer has chosen.
+FEE = Payment("fee", "- 5", comment='-- Zoë\'s "fee":\t5 % | a/b; #1\n')
 
 LAG_MS = 500
 #: A second deliverer gets this long to overtake a paused one, unless it waits for a lock in Postgres.
@@ -43,7 +47,8 @@ def total_order_broadcast(lab: Lab, broadcast: Broadcast, deliver: Deliver) -> s
             for interruption in interruptions(lose):
                 cases.lost_message(interruption)
         cases.refused_commands()
-        cases.full_disk()
+        cases.failing_database()
+        cases.unlucky_sender()
         cases.lagging_server()
         for interruption in interruptions(None):
             cases.crashed_sender(interruption)
@@ -81,19 +86,19 @@ class _BroadcastCases:
         self._changes_after_backlog = 0
 
     def no_fault(self) -> None:
-        run = self._begin("nothing fails")
+        run = self._begin("nothing fails, but ZooKeeper's followers lag a little behind its leader")
         run.deliver(self._home)
         run.broadcast(self._far, RENT)
         if not self._far.changes:
             raise Wrong("Agreement is broken: your broadcast writes nothing to ZooKeeper. Regions share no variables.")
         run.deliver(self._home)
-        run.broadcast(self._near, INTEREST)
+        run.broadcast(self._near, FEE)
         run.deliver(self._far)
         run.broadcast(self._home, replace(RENT, twin=True))
         run.deliver(self._home, self._near, self._far, self._home)
 
     def lost_message(self, interruption: Interruption) -> None:
-        run = self._begin("a sender retries after a lost message")
+        run = self._begin("a sender retries after a lost request or reply")
         self._home.interruption = interruption
         sender = run.begin_broadcast(self._home, RENT)
         if run.reaches(sender, interruption):
@@ -118,11 +123,29 @@ class _BroadcastCases:
         run.broadcast(self._home, CAR, INTEREST)
         run.deliver(self._home, self._near, self._far)
 
-    def full_disk(self) -> None:
-        run = self._begin(f"the disk of {self._home.region} is full for a moment")
+    def failing_database(self) -> None:
+        run = self._begin(f"the database of {self._home.region} fails a few times")
         run.broadcast(self._home, RENT, INTEREST, SALARY)
-        self._banks.fill_disk(self._home.region, INTEREST)
+        self._banks.fail_for_a_while(self._home.region, INTEREST)
         run.deliver(self._near, self._home)
+
+    def unlucky_sender(self) -> None:
+        run = self._begin("a sender fails many times in a row")
+        rivals: list[RunningCall] = []
+
+        def overtake(_call: str) -> None:
+            if all(rival.future.done() for rival in rivals):  # otherwise it waits for the sender
+                rivals.append(run.begin_broadcast(self._rival, Payment(f"gift-{len(rivals)}", "+ 1")))
+                ends_within(rivals[-1].future, OVERTAKING_SECONDS)
+
+        self._home.interruption = lost_requests(run.note)
+        run.broadcast(self._home, RENT)
+        self._home.interruption = Streak(overtake)
+        run.broadcast(self._home, INTEREST)
+        self._home.interruption = None
+        for rival in rivals:
+            run.finish(rival)
+        run.deliver(self._home)
 
     def lagging_server(self) -> None:
         run = self._begin(f"the ZooKeeper server of {self._far.region} lags")

@@ -16,6 +16,7 @@ from pghc.errors import raised
 from pghc.lab._broadcast_properties import first_broken
 from pghc.lab._course.checking import Wrong
 from pghc.lab._course.interruptible_clients import Client, Interruption
+from pghc.lab._course.streaks import STREAK_LENGTH
 from pghc.lab._course.trial import ANSWER_SECONDS, with_steps
 from pghc.lab._notebook.time_limits import ends_within, in_thread, is_set_within
 from pghc.lab.checks._broadcast.banks import Banks, Payment
@@ -24,7 +25,7 @@ Broadcast = Callable[[KazooClient, str, str], object]
 Deliver = Callable[[Connection, KazooClient], object]
 
 #: How often a function is called while it fails with an error of a server
-ATTEMPTS = 5
+ATTEMPTS = STREAK_LENGTH + 2
 #: A red result shows the calls of only the last deliverers in the regions that went wrong.
 SHOWN_DELIVERERS = 3
 
@@ -181,8 +182,10 @@ class BroadcastRun:
     def _wrong(self, what: str, regions: Collection[str]) -> Wrong:
         """The failure, each region's deliveries, and the steps with the calls of the deliverers in ``regions``."""
         parts = [what, f"In this run, {self.description}. These commands took effect:"]
+        active = {line.deliverer.region for line in self.lines if line.deliverer}
         for region, names in self.banks.executed().items():
-            parts.append(f"    {region}: {', '.join(names) or 'none'}")
+            nothing = "none" if region in {*active, *regions} else "none, because its deliverer has not run yet"
+            parts.append(f"    {region}: {', '.join(names) or nothing}")
         suspects = {line.deliverer for line in self.lines if line.deliverer and line.deliverer.region in regions}
         shown = [None, *sorted(suspects)[-SHOWN_DELIVERERS:]]
         steps = [line.text for line in self.lines if line.deliverer in shown]
