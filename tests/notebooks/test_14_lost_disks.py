@@ -82,7 +82,10 @@ def test_right_answers_are_green(exercise: Lesson) -> None:
         pytest.param(" on conflict do nothing", "", "raised UniqueViolation", marks=FURTHER),
         ("sequence=True", "sequence=True, ephemeral=True", "was acknowledged.*session in eu-west expires"),
         pytest.param(
-            LOG, f"with suppress(ConnectionLoss): {LOG}", "'guest1' was acknowledged.*loses the request", marks=FURTHER
+            LOG,
+            f"with suppress(ConnectionLoss): {LOG}",
+            "'erin' was acknowledged.*The request of zk.create",
+            marks=FURTHER,
         ),
         pytest.param("payer.decode()", "name", "who has never paid", marks=FURTHER),
         (
