@@ -19,13 +19,14 @@ import logging
 import socket
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 from weakref import WeakSet
 
 from kazoo import exceptions as zk
 from kazoo.client import KazooClient
-from kazoo.handlers.threading import KazooTimeoutError
+from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
 from kazoo.protocol.connection import ConnectionDropped, ConnectionHandler
 from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry, RetryFailedError
@@ -73,6 +74,15 @@ _started_lock = threading.Lock()
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection; our errors say more
 
 
+class _Threads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
+    """kazoo's threads keep running at a breakpoint of JupyterLab's debugger. Otherwise the session would expire."""
+
+    def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
+        thread = super().spawn(func, *args, **kwargs)
+        thread.pydev_do_not_trace = True
+        return thread
+
+
 class _Connection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
     def zk_loop(self) -> None:
         while True:
@@ -93,6 +103,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
     """See the module's description. `hang_up` may be called from any thread."""
 
     def __init__(self, **options: Any) -> None:
+        options.setdefault("handler", _Threads())
         super().__init__(**options)
         self._connection = _Connection(self, self._conn_retry.copy(), logger=self.logger)
 

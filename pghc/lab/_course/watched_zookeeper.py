@@ -13,7 +13,8 @@ from typing import Any, Protocol, TypeVar
 
 from kazoo.client import KazooClient, TransactionRequest
 from kazoo.exceptions import KazooException
-from kazoo.handlers.threading import SequentialThreadingHandler
+
+from pghc.plumbing.zookeeper import _Threads
 
 T = TypeVar("T")
 
@@ -44,7 +45,7 @@ def _run_in_kazoo(work: Callable[[], T]) -> T:
         _thread.is_in_kazoo = False
 
 
-class _MarkingHandler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
+class _MarkingHandler(_Threads):
     def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
         return super().spawn(_run_in_kazoo, partial(func, *args, **kwargs))
 
