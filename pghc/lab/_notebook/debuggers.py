@@ -18,6 +18,21 @@ from pghc.lab._notebook.extras import current_shell
 _was_seen = threading.Event()
 
 
+class _OnePrompt:
+    """A kernel has one keyboard. So while the thread that has stopped lives, the others pass their breakpoints."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._thread: threading.Thread | None = None
+
+    def stop(self) -> None:
+        with self._lock:
+            if self._thread is None or not self._thread.is_alive():
+                self._thread = threading.current_thread()
+        if self._thread is threading.current_thread():
+            pdb.Pdb().set_trace(sys._getframe(1))
+
+
 @contextmanager
 def allowing_debuggers() -> Iterator[None]:
     """Let ``breakpoint()`` stop in the block. A kernel ignores that call while JupyterLab's debugger is off."""
@@ -27,7 +42,7 @@ def allowing_debuggers() -> Iterator[None]:
     if getattr(getattr(kernel, "debugger", None), "is_started", False):
         _was_seen.set()
     elif kernel and kernel.get_parent().get("content", {}).get("allow_stdin"):
-        sys.breakpointhook = pdb.set_trace
+        sys.breakpointhook = _OnePrompt().stop
     elif kernel:  # no person is there, as in marking, so a forgotten breakpoint must do no harm
         sys.breakpointhook = lambda *_, **__: None
     try:

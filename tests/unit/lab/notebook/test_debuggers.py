@@ -20,12 +20,13 @@ endless_loops.SECONDS = 1
 
 def answer():
     secret = 1111
+    print("before the stop")
     breakpoint()
     print("after the stop")
     return "right"
 
 in_main_thread = checker(lambda answer: answer())
-in_other_thread = checker(lambda answer: in_threads(dict(here=answer), 1)["here"])
+in_two_threads = checker(lambda answer: in_threads(dict(here=answer, there=answer), 1)["here"])
 
 def server_that(action):
     class Mine(Server):
@@ -59,10 +60,11 @@ def run():
         yield run_cell
 
 
-@pytest.mark.parametrize("check", ["in_main_thread", "in_other_thread"])
+@pytest.mark.parametrize("check", ["in_main_thread", "in_two_threads"])
 def test_a_breakpoint_answers_and_a_long_stop_leaves_the_check_green(run, check):
     shown = run(f"{check}(answer)", "p secret * secret", "c", pause=1)
     assert "1234321" in shown
+    assert "before the stop" in shown
     assert "after the stop" in shown
     assert "GREEN: right" in shown
 
