@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Mapping
+from contextlib import suppress
 from enum import Enum
 from numbers import Number
 from typing import Any
@@ -12,6 +13,8 @@ from pghc.lab._raft.devices import Clock, MemoryDisk
 
 #: Deeper values are left out. That also ends a cycle.
 _DEPTH = 6
+#: The trace shows these even if they are properties.
+_INTERFACE = ("role", "term", "voted_for", "alarm", "log", "commit", "snapshot_index")
 
 
 def attributes_of(holder: object) -> dict[str, Any]:
@@ -25,7 +28,11 @@ def attributes_of(holder: object) -> dict[str, Any]:
 
 def copy_attributes(server: object) -> dict[str, object]:
     """A copy of each attribute. An inner object becomes a dictionary."""
-    return {name: _plain(value, (server,)) for name, value in attributes_of(server).items()}
+    found = attributes_of(server)
+    for name in _INTERFACE:
+        with suppress(Exception):  # it may be missing, or a property that fails
+            found[name] = getattr(server, name)
+    return {name: _plain(value, (server,)) for name, value in found.items()}
 
 
 def _is_device(value: object) -> bool:

@@ -18,7 +18,7 @@ from pghc.lab.plots.base import Plot
 
 #: By term. Each box also names its term, so the colour is only a help.
 _TINTS = ("#CFE6F5", "#FBE7B5", "#CDEBDD", "#EFD5E4", "#E3E3E3")
-_SNAPSHOT = "#BBBBBB"
+_SNAPSHOT = "#BBBBBBA0"  # a veil over the entries
 #: Widths in inches: of the figure, and of the names to the left of the boxes.
 _FIGURE, _NAMES = 9.0, 1.3
 _LINE_INCHES = 0.15
@@ -129,7 +129,7 @@ def _panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
             if position in positions:
                 _box(axes, positions.index(position), row, entry, committed=(position, entry) in moment.committed)
         if replaced := len([position for position in positions if position <= server.dropped]):
-            axes.add_patch(Rectangle((0, row - 0.5), replaced, 1, color=_SNAPSHOT, linewidth=0, zorder=0.5))
+            axes.add_patch(Rectangle((0, row - 0.5), replaced, 1, color=_SNAPSHOT, linewidth=0, zorder=3.5))
     longest = max(len(server.log) for server in moment.servers)
     if longest > len(positions):
         note = f"positions {positions[0]} to {min(positions[-1], longest)} of {longest}"

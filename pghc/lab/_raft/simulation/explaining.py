@@ -86,7 +86,8 @@ def _headline(story: Story, shown: Broken, symptom: Broken) -> str:
     if shown.kind in LIVENESS:
         return f"{shown}. {describe_repeats(story.last_step)}"
     if shown.kind != symptom.kind:
-        return f"{shown}.\nThe picture ends at this damage. The whole run fails later. {symptom}."
+        later = symptom if symptom.kind == EXCEPTION else symptom.kind  # its details belong to the run before shrinking
+        return f"{shown}.\nThe picture ends at this damage. The whole run fails later: {later}."
     return f"{shown}."
 
 

@@ -17,7 +17,7 @@ class HardState:
         self._quorum = len(names) // 2 + 1
 
     def run(self) -> list[Step]:
-        scene = self._chance.choice([self._lost_replies, self._fast_clock, self._long_conflict])
+        scene = self._chance.choice([self._lost_replies, self._fast_clock, self._long_conflict, self._highest_term])
         return list(scene())
 
     def _lost_replies(self) -> Iterator[Step]:
@@ -48,9 +48,25 @@ class HardState:
             yield Step("restart", self._outdated)
         yield Step("calm", self._quorum_with_outdated(self._others))
 
+    def _highest_term(self) -> Iterator[Step]:
+        """The outdated server begins an election that the others miss. It has the highest term, but cannot win."""
+        yield from self._elect(self._leader, [self._outdated, *self._others])
+        for name in self._others:  # with a pre-vote, only a server whose own timeout has expired backs a candidate
+            yield Step("alarm", name)
+        yield Step("alarm", self._outdated)
+        for name in self._others:
+            yield Step("deliver", self._outdated + name, -1)
+            yield Step("deliver", name + self._outdated, -1)
+            yield Step("lose", self._outdated + name)
+        yield from self._commit_without_outdated()
+        yield Step("calm", self._quorum_with_outdated(self._others))
+
     def _leave_behind(self) -> Iterator[Step]:
-        """All servers but the outdated one commit some requests."""
+        """All servers but the outdated one elect a leader, and commit some requests."""
         yield from self._elect(self._leader, self._others)
+        yield from self._commit_without_outdated()
+
+    def _commit_without_outdated(self) -> Iterator[Step]:
         for _ in range(self._chance.randint(2, 4)):
             yield Step("request", self._leader)
             yield Step("alarm", self._leader)  # a leader may send entries only with its heartbeats

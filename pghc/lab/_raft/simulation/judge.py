@@ -65,9 +65,9 @@ class Judge:
             raise Broken("A number is out of range", f"{got}, and the count of all requests is {len(self.requests)}")
         if request not in self.reads:
             if self.numbers.get(request, number) != number:
-                raise Broken("A request has two numbers", f"{got}, and had {self.numbers[request]}")
+                raise Broken("A request has two numbers", f"{got}, but it got {self.numbers[request]} before")
             if self._owners.setdefault(number, request) != request:
-                raise Broken("Two requests have one number", f"{got}, like “{self._owners[number]}”")
+                raise Broken("Two requests have one number", f"{got}, which “{self._owners[number]}” already has")
         before = self._highest_before[request]
         if number < before + least:
             raise Broken("Real-time order is broken", f"{got}, but it began after a client had got {before}")
