@@ -29,6 +29,10 @@ RUN pip install --quiet --no-cache-dir --no-deps --no-build-isolation /src \
  && find /var/cache/pghc/conda -mindepth 1 -maxdepth 1 -not -name 'postgres-*' -exec rm -r {} + \
  && python /src/scripts/course.py /opt/course \
  && install -m 644 /src/cluster/hub/jupyter_server_config.py /opt/lab/etc/jupyter/ \
+ && install -D -m 644 /src/cluster/hub/custom.css /opt/lab/etc/jupyter/custom/custom.css \
+ && for control in course-list create-assignment formgrader validate-assignment; do \
+      jupyter labextension disable @jupyter/nbgrader:$control || exit; done \
+ && install -d -m 1777 /usr/local/share/nbgrader/exchange \
  && install -m 755 /src/cluster/hub/start-notebook.sh /usr/local/bin/ \
  && chmod -R a+rX /opt/lab/lib/python3*/site-packages/pghc \
  && rm -r /src

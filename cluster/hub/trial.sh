@@ -2,6 +2,10 @@
 # Start a trial JupyterHub on loopback, with one container per student. Ctrl-C stops the hub and all containers.
 # The students' volumes stay, and so do the hub's password and database. docs/lab/class.md leads on to a real class.
 # Arguments go to jupyterhub.
+login_variables=() # common.sh removes them from the environment, and only the hub gets them back
+for variable in $(compgen -e); do
+  case $variable in OAUTH* | JUPYTERHUB_* | *_CLIENT_ID | *_CLIENT_SECRET) login_variables+=("$variable=${!variable}") ;; esac
+done
 . "$(dirname "$0")/../common.sh"
 export PGHC_HUB_NAME=${PGHC_HUB_NAME:-pghc-class} PGHC_HUB_PORT=${PGHC_HUB_PORT:-8000} PGHC_IMAGE=${PGHC_IMAGE:-pghc-lab}
 [[ $PGHC_HUB_NAME =~ ^[a-z0-9][a-z0-9-]{0,40}$ ]] || fail "the name $PGHC_HUB_NAME must be of a-z, 0-9 and hyphens" "Change PGHC_HUB_NAME."
@@ -51,7 +55,12 @@ exec {guard}> >(set +e; remove_all)
 remover=$!
 set +m
 trap 'exec {guard}>&-; wait $remover' EXIT
-echo "The hub starts at http://127.0.0.1:$PGHC_HUB_PORT. Log in as student1 to student60, with the password in $state/password"
+if [ -e settings.py ]; then
+  echo "The hub starts at http://127.0.0.1:$PGHC_HUB_PORT, with your settings in $state/settings.py"
+else
+  echo "The hub starts at http://127.0.0.1:$PGHC_HUB_PORT. Log in as student1 to student60, with the password in $state/password"
+fi
+for variable in "${login_variables[@]}"; do export "${variable?}"; done
 PATH=$proxy:$PATH background "$root/.venv-hub/bin/jupyterhub" --config "$here/hub/jupyterhub_config.py" \
   --ConfigurableHTTPProxy.pid_file=proxy.pid "$@" {guard}>&- < /dev/null
 echo "${jobs[-1]}" >&$guard
