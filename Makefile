@@ -62,9 +62,17 @@ site: ## The manual and the lessons as web pages, in docs/_build/html
 	@scripts/venv.sh site
 	@.venv-site/bin/python scripts/pages.py
 
-course: ## For teachers: the lessons as an nbgrader course in COURSE=directory (default: course)
+course: ## For teachers: the lessons as an nbgrader course in COURSE=directory (default: course), with your own from LESSONS=folder
 	@scripts/venv.sh course
-	@.venv-course/bin/python scripts/course.py "$(COURSE)"
+	@.venv-course/bin/python scripts/course.py "$(COURSE)" $(if $(LESSONS),"$(LESSONS)")
+
+.PHONY: release mark return
+release: ## For teachers: hand out ASSIGNMENT=name on the hub
+mark: ## For teachers: collect ASSIGNMENT=name and mark its code, in JOBS=n containers at once (needs Docker)
+return: ## For teachers: give each student the feedback on ASSIGNMENT=name
+release mark return:
+	@scripts/venv.sh course
+	@.venv-course/bin/python -m pghc.cli._teaching.commands $@ "$(COURSE)" "$(ASSIGNMENT)" $(if $(JOBS),--jobs "$(JOBS)")
 
 hub: ## For teachers: a trial JupyterHub on loopback, with a container per student (needs Docker)
 	@cluster/hub/trial.sh

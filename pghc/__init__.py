@@ -22,6 +22,8 @@ _NAMES = {
     "pghc.chain": ["ROOT", "Row", "extend", "link", "successor"],
     "pghc.errors": ["Conflict", "Indefinite", "Unavailable"],
     "pghc.lab": ["checks"],
+    "pghc.lab._course.captured_prints": ["new_case"],
+    "pghc.lab._course.checking": ["Wrong", "checker"],
     "pghc.lab.answers": ["or_model", "take_home"],
     "pghc.lab.database": ["Database"],
     "pghc.lab.lab": ["Lab"],
@@ -87,6 +89,9 @@ if TYPE_CHECKING:
     from pghc.errors import Indefinite as Indefinite
     from pghc.errors import Unavailable as Unavailable
     from pghc.lab import checks as checks
+    from pghc.lab._course.captured_prints import new_case as new_case
+    from pghc.lab._course.checking import Wrong as Wrong
+    from pghc.lab._course.checking import checker as checker
     from pghc.lab.answers import or_model as or_model
     from pghc.lab.answers import take_home as take_home
     from pghc.lab.database import Database as Database

@@ -11,7 +11,9 @@ from typing import Any
 import nbformat
 from nbconvert.preprocessors import Preprocessor
 from nbformat import NotebookNode
+from nbformat.v4 import new_code_cell
 from traitlets import Bool
+from traitlets.config import Config
 
 
 class RestoreMetadata(Preprocessor):
@@ -24,7 +26,7 @@ class RestoreMetadata(Preprocessor):
 
     def preprocess(self, nb: NotebookNode, resources: dict[str, Any]) -> tuple[NotebookNode, dict[str, Any]]:
         submission = resources["nbgrader"]
-        originals = self._graded_cells(submission["assignment"], submission["notebook"])
+        originals = _graded_cells(teachers_notebook(self.config, resources))
         missing = dict(originals)
 
         def warn(what: str) -> None:
@@ -48,16 +50,35 @@ class RestoreMetadata(Preprocessor):
             if cell and cell.cell_type == original.cell_type:
                 cell.metadata.nbgrader = original.metadata.nbgrader
                 warn(f"the cell {grade_id} has lost its metadata. The cell with its id is graded.")
+            elif original.cell_type == "code" and not original.metadata.nbgrader.get("solution"):
+                _restore_check(nb, grade_id, originals)
+                warn(f"the cell {grade_id} is missing, and was put back.")
             else:
                 warn(f"the cell {grade_id} is missing. Look at this submission yourself.")
         return nb, resources
 
-    def _graded_cells(self, assignment: str, notebook: str) -> dict[str, NotebookNode]:
-        """The teacher's cells that nbgrader knows, by their grade_id. nbgrader runs in the course's directory."""
-        source = self.config.CourseDirectory.get("source_directory", "source")
-        cells = nbformat.read(Path(source, assignment, f"{notebook}.ipynb"), as_version=4).cells
-        graded = {}
-        for cell in cells:
-            if grade_id := cell.metadata.get("nbgrader", {}).get("grade_id"):
-                graded[grade_id] = cell
-        return graded
+
+def teachers_notebook(config: Config, resources: dict[str, Any]) -> NotebookNode:
+    """The teacher's version of the notebook that is being graded. nbgrader runs in the course's directory."""
+    submission = resources["nbgrader"]
+    source = config.CourseDirectory.get("source_directory", "source")
+    notebook: NotebookNode = nbformat.read(Path(source, submission["assignment"], f"{submission['notebook']}.ipynb"), 4)
+    return notebook
+
+
+def _graded_cells(notebook: NotebookNode) -> dict[str, NotebookNode]:
+    """The cells that nbgrader knows, by their grade_id."""
+    graded = {}
+    for cell in notebook.cells:
+        if grade_id := cell.metadata.get("nbgrader", {}).get("grade_id"):
+            graded[grade_id] = cell
+    return graded
+
+
+def _restore_check(notebook: NotebookNode, grade_id: str, originals: dict[str, NotebookNode]) -> None:
+    """Insert the teacher's check before the next graded cell."""
+    order = list(originals)
+    present = _graded_cells(notebook)
+    later = [present[name] for name in order[order.index(grade_id) :] if name in present]
+    check = new_code_cell(originals[grade_id].source, metadata=originals[grade_id].metadata)
+    notebook.cells.insert(notebook.cells.index(later[0]) if later else len(notebook.cells), check)

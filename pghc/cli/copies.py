@@ -23,6 +23,7 @@ from pathlib import Path
 from msgspec import DecodeError, json
 
 from pghc.cli._folding import fold
+from pghc.cli._teaching.questions import lesson_number, with_answer_cells
 from pghc.cli.earlier import with_earlier_lessons
 from pghc.errors import BadInput
 
@@ -150,16 +151,21 @@ def _files(source: Path) -> Iterator[tuple[str, bytes]]:
     for path in sorted(source.rglob("*")):
         if path.is_file() and not {"__pycache__", ".ipynb_checkpoints"} & {*path.parts}:
             content = path.read_bytes()
-            yield str(path.relative_to(source)), _without_answers(content) if path.suffix == ".ipynb" else content
+            if path.suffix == ".ipynb":
+                content = _for_the_reader(content, lesson_number(path.stem))
+            yield str(path.relative_to(source)), content
 
 
-def _without_answers(notebook: bytes) -> bytes:
-    """Predictions come before results, so the reader's copy has no results, and their explanations are folded."""
+def _for_the_reader(notebook: bytes, number: str) -> bytes:
+    """The lesson without results, with their explanations folded, and with a cell for each written answer."""
     content = json.decode(notebook)
+    cells = []
     for cell in content["cells"]:
         if cell["cell_type"] == "code":
             cell |= {"outputs": [], "execution_count": None}
         fold(cell)
+        cells += with_answer_cells(cell, number)
+    content["cells"] = cells
     return json.format(json.encode(content), indent=1)
 
 

@@ -22,8 +22,8 @@ __all__ = ["or_model", "take_home"]
 
 T = TypeVar("T")
 
-#: The model solutions in a built package (see setup.py), and in a checkout.
-_SOLUTIONS = [Path(__file__).parents[up] / "notebooks/solutions" for up in (1, 2)]
+#: The model solutions in a built package (see setup.py), in a checkout, and beside a teacher's own lesson.
+_SOLUTIONS = [Path(__file__).parents[up] / "notebooks/solutions" for up in (1, 2)] + [Path("solutions")]
 
 RED = "The check of your answer was red. The lesson continues with that answer, so results may differ from the text.\n"
 

@@ -15,7 +15,9 @@ from tests.browser.test_student import WAIT_MS, go_to, run
 from tests.helpers import ROOT
 from tests.helpers.containers import docker
 from tests.helpers.lessons_run import NOTEBOOKS
+from tests.helpers.submissions import exported_points
 from tests.helpers.waiting import until
+from tests.image.test_marking import make
 
 pytestmark = [pytest.mark.kind, pytest.mark.exhaustive("it installs a hub, and starts a container per student")]
 
@@ -30,6 +32,7 @@ class Hub:
     address: str
     password: str
     script: subprocess.Popen
+    environment: dict
 
     def containers(self):
         return docker("ps", "--all", "--filter", f"label=pghc.hub={self.name}", "--format", "{{.Names}}").split()
@@ -41,12 +44,13 @@ class Hub:
 
 
 @pytest.fixture
-def hub(image, tmp_path):
+def hub(image, tmp_path, request):
+    idle_seconds = getattr(request, "param", IDLE_SECONDS)
     name = f"pghc-test-{uuid4().hex[:8]}"
-    settings = {"PGHC_HUB_NAME": name, "PGHC_HUB_PORT": str(PORT), "PGHC_HUB_IDLE_SECONDS": str(IDLE_SECONDS)}
+    settings = {"PGHC_HUB_NAME": name, "PGHC_HUB_PORT": str(PORT), "PGHC_HUB_IDLE_SECONDS": str(idle_seconds)}
     environment = os.environ | settings | {"PGHC_IMAGE": image, "XDG_STATE_HOME": str(tmp_path)}
     with subprocess.Popen([ROOT / "cluster/hub/trial.sh"], env=environment) as script:
-        hub = Hub(name, f"http://127.0.0.1:{PORT}", "", script)
+        hub = Hub(name, f"http://127.0.0.1:{PORT}", "", script, environment)
         try:
             until("the hub answers", lambda: script.poll() is not None or hub.answers(), 900)
             hub.password = (tmp_path / "pghc-hub" / name / "password").read_text().strip()
@@ -110,6 +114,80 @@ def test_two_students_work_apart_and_one_is_culled_after_a_live_view_and_finds_t
     again.locator(".jp-Notebook h1:visible, .jp-MarkdownViewer h1:visible").first.wait_for()
     assert "# mine" in again.request.get(saved).text()
     again.context.close()
+
+
+def open_assignments(page):
+    page.get_by_role("menuitem", name="Nbgrader").click()
+    expect(page.locator(".lm-Menu .lm-Menu-itemLabel:visible")).to_have_text(["Assignment List"])
+    page.locator(".lm-Menu").get_by_text("Assignment List").click()
+    page.locator("#refresh_assignments_list").click()
+
+
+def click_in_list(page, part, assignment, button):
+    row = page.locator(f"#{part}_assignments_list > .list_item", has_text=assignment)
+    row.get_by_role("button", name=button, exact=True).first.click()
+
+
+def type_and_save(page, home, file, editor, code):
+    """Open the file, and replace the code in its ``editor``."""
+    page.goto(f"{home}/lab/tree/{file}")
+    if file.endswith(".ipynb"):
+        page.get_by_text("| Idle").wait_for()
+    page.locator(editor).first.click()
+    page.keyboard.press("ControlOrMeta+a")
+    page.keyboard.insert_text(f"{code}\n# mine")
+    page.keyboard.press("ControlOrMeta+s")
+    until("the file is saved", lambda: "# mine" in page.request.get(f"{home}/api/contents/{file}").text())
+    expect(page.get_by_role("button", name="Validate")).to_have_count(0)
+
+
+@pytest.mark.parametrize("hub", [3600], indirect=True)
+def test_two_students_fetch_solve_and_submit_a_lesson_and_the_project_and_read_their_feedback(chromium, hub, tmp_path):
+    course, lesson, project = tmp_path / "course", "19-overlap", "project-raft"
+    make("course", course, "", hub.environment)
+    stages = course / f"source/{project}/{project}.ipynb"
+    stages.write_text(stages.read_text().replace('\\"))"', '\\", runs=20))"'))
+    for assignment in (lesson, project):
+        make("release", course, assignment, hub.environment)
+
+    answers = {"student1": ("servers - writers + 1", "raft_project.py"), "student2": ("servers", "raft_election.py")}
+    pages = {student: log_in(chromium, hub, student) for student in answers}
+    for student, (readers, server) in answers.items():
+        page, home = pages[student], f"{hub.address}/user/{student}"
+        page.locator(".jp-MarkdownViewer h1").wait_for()
+        open_assignments(page)
+        for assignment in (lesson, project):
+            click_in_list(page, "released", assignment, "Fetch")
+            page.locator("#fetched_assignments_list .assignment-notebooks-link", has_text=assignment).wait_for()
+        expect(page.locator(".item_status", has_text="Validate").first).to_have_css("display", "none")
+        code = f"def readers(servers, writers): return {readers}"
+        type_and_save(page, home, f"{lesson}/{lesson}.ipynb", ".cm-content:has-text('def readers')", code)
+        code = (ROOT / "tests/helpers" / server).read_text()
+        type_and_save(page, home, f"{project}/raft.py", ".jp-FileEditor .cm-content", code)
+        open_assignments(page)
+        for assignment in (lesson, project):
+            click_in_list(page, "fetched", assignment, "Submit")
+            page.locator("#submitted_assignments_list > .list_item", has_text=assignment).wait_for()
+
+    for assignment in (lesson, project):
+        make("mark", course, assignment, hub.environment)
+        assert "2 students can fetch" in make("return", course, assignment, hub.environment)
+    assert exported_points(course, lesson) == {"student1": 1, "student2": 0}
+    assert exported_points(course, project) == {"student1": 20, "student2": 3}
+    visible = docker("exec", f"{hub.name}-student2", "find", "/usr/local/share/nbgrader/exchange")
+    assert "student1" not in visible
+    assert visible.count(".html") == 2
+
+    for student, said in [("student1", "asks no server too many"), ("student2", "Fewer would do")]:
+        page = pages[student]
+        open_assignments(page)
+        for count, assignment in enumerate((lesson, project), 1):
+            click_in_list(page, "submitted", assignment, "Fetch Feedback")
+            expect(page.get_by_text("view feedback")).to_have_count(count, timeout=WAIT_MS)
+        page.get_by_text("view feedback").first.click()
+        page.locator(".jp-DirListing-item", has_text=f"{lesson}.html").dblclick()
+        expect(page.frame_locator(".jp-HTMLViewer iframe").locator("body")).to_contain_text(said, timeout=WAIT_MS)
+        page.context.close()
 
 
 def test_a_killed_hub_leaves_no_container_and_no_proxy(chromium, hub):

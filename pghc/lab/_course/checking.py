@@ -14,7 +14,9 @@ from textwrap import dedent
 from types import FunctionType
 from typing import TYPE_CHECKING, ParamSpec, Protocol
 
-from pghc.errors import BadInput, PghcError, _users_frames, raised
+from psycopg import OperationalError
+
+from pghc.errors import BadInput, ClusterError, PghcError, Unavailable, _users_frames, raised
 from pghc.lab._course.captured_prints import excerpt, held_back, is_graded
 from pghc.lab._course.endless_loops import Endless, stopping_endless
 from pghc.lab._course.versions import newest
@@ -23,6 +25,7 @@ from pghc.lab._notebook.debuggers import allowing_debuggers, offer_post_mortem
 from pghc.lab._notebook.extras import current_shell
 from pghc.lab._notebook.pod_notes import without_notes
 from pghc.lab._notebook.time_limits import Stuck
+from pghc.plumbing.zookeeper import LOST
 
 if TYPE_CHECKING:  # most checks draw nothing, and matplotlib takes a second to import
     import pandas as pd
@@ -35,6 +38,8 @@ UNANSWERED = "There is no answer yet: write one into the cell above, run it, and
 PRINTS_HIDDEN = "A check shows what your answer prints only for a case that fails."
 PRINTED = "In this case, your answer printed:"
 _POST_MORTEM = "To look at your variables at this exception, run %debug in a new cell."
+
+_OF_SERVERS = (ClusterError, Unavailable, OperationalError, *LOST)
 
 #: The model solutions that `or_model` has put in the place of missing answers.
 _stand_ins: list[object] = []
@@ -61,6 +66,10 @@ class Wrong(Exception):
         self.trace = trace
 
 
+class _ServerFailed(AssertionError):
+    """Under nbgrader, a red result that a server's failure may have caused. Marking then repeats the check."""
+
+
 @dataclass(frozen=True)
 class Result:
     """The result of a check, which is true only if green.
@@ -73,6 +82,7 @@ class Result:
     picture: Plot | None = None
     printed: str = field(default="", kw_only=True)
     _trace: _Trace | None = field(default=None, kw_only=True)
+    _has_server_failed: bool = field(default=False, kw_only=True)
 
     @property
     def trace(self) -> pd.DataFrame | None:
@@ -158,7 +168,8 @@ def checker(examine: Callable[P, str]) -> Callable[P, Result]:
     def run(*args: P.args, **kwargs: P.kwargs) -> Result:
         result = _attempt(examine_if_answered, args, kwargs, remember=True)
         if not result and is_graded():
-            raise AssertionError(f"{result.text}\n{excerpt(result.printed)}".strip())
+            failure = _ServerFailed if result._has_server_failed else AssertionError
+            raise failure(f"{result.text}\n{excerpt(result.printed)}".strip())
         return result
 
     return run
@@ -207,7 +218,7 @@ def _result_of(examine: Callable[[], str], answers: list[object]) -> Result:
         cause = _readers_exception(error)
         if isinstance(cause, BdbQuit):
             return Result(None, "You have left the debugger, so your answer was not checked.")
-        result = _red_result(error)
+        result = replace(_red_result(error), _has_server_failed=isinstance(cause or error, _OF_SERVERS))
         if cause and current_shell() and not is_graded():
             offer_post_mortem(cause)
             return replace(result, text=f"{result.text}\n{_POST_MORTEM}")

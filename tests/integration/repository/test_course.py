@@ -8,12 +8,15 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import nbformat
 import pytest
 
 from pghc.cluster.local.embedded import Embedded
 from tests.helpers import ROOT
+from tests.helpers.lessons_run import in_kernel
+from tests.helpers.submissions import exported_points, hand_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
@@ -50,7 +53,8 @@ def failed(notebook: nbformat.NotebookNode) -> list[str]:
 def course(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """As `make course` makes it, in an environment of its own, which it makes, too."""
     place = tmp_path_factory.mktemp("course") / "course"
-    done = subprocess.run(["make", "course", f"COURSE={place}"], cwd=ROOT, capture_output=True, text=True, check=False)
+    command = ["make", "course", f"COURSE={place}", "LESSONS=examples/lesson"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return place
 
@@ -159,11 +163,76 @@ def test_a_warning_costs_no_point_and_a_damaged_submission_stops_nobody_and_is_n
 
     said = nbgrader(course, running_cluster, "autograde", lesson, code=1)
     points = {student: score for student, (score, _) in scores(course, running_cluster, lesson).items() if score}
-    assert points == {"copy_the_answer": 1, "paste_from_another_lesson": 1, "lose_metadata": 1}
+    assert points == {"copy_the_answer": 1, "paste_from_another_lesson": 1, "lose_metadata": 1, "delete_the_check": 1}
     assert "'copy_the_answer': the cell 01-visible-exercise was copied" in said
     assert "'paste_from_another_lesson': the cell 02-append-check belongs to another notebook" in said
     assert "'delete_the_check': the cell 01-visible-check is missing" in said
     assert re.search("does not appear to be JSON.*for student 'cut_off'", said, re.DOTALL)
+
+
+OWN = "19-overlap"
+READERS, FAILURES = ((ROOT / f"examples/lesson/solutions/19-{name}.py").read_text() for name in ("readers", "failures"))
+
+
+def without_students(course, folder):
+    """A copy of the course as it was before any release."""
+    shutil.copytree(course / "source", folder / "source")
+    shutil.copy(course / "nbgrader_config.py", folder)
+    return folder
+
+
+def test_in_a_teachers_own_lesson_a_bad_answer_costs_only_its_own_point(course, running_cluster, tmp_path):
+    course = without_students(course, tmp_path)
+    nbgrader(course, running_cluster, "generate_assignment", OWN)
+    assert not [file for file in (course / "release" / OWN).iterdir() if "- writers + 1" in file.read_text()]
+    crash = "import os\ndef failures(*_): os._exit(1)"
+    hand_in(course, OWN, "builds_on_wrong", readers="def readers(servers, _): return servers", failures=FAILURES)
+    hand_in(course, OWN, "crashes", readers=f"{READERS}\nwhile True: pass", failures=crash)
+    nbgrader(course, running_cluster, "zip_collect", OWN)
+    nbgrader(course, running_cluster, "autograde", OWN, "--ExecutePreprocessor.timeout=40")
+    assert scores(course, running_cluster, OWN) == {"builds_on_wrong": (1, 3), "crashes": (1, 3)}
+
+
+def test_a_failure_of_the_machine_gives_no_zero_and_the_next_run_marks_the_student(course, running_cluster, tmp_path):
+    course = without_students(course, tmp_path)
+    nbgrader(course, running_cluster, "generate_assignment", LESSON)
+    hand_in(course, LESSON, "ann", **ANSWERS)
+    nbgrader(course, running_cluster, "zip_collect", LESSON)
+    no_cluster = SimpleNamespace(directory=course / "nbgrader_config.py/cluster")
+    assert "ann is not marked, because the cluster" in nbgrader(course, no_cluster, "autograde", LESSON, code=1)
+    assert "ann" not in scores(course, running_cluster, LESSON)
+    nbgrader(course, running_cluster, "autograde", LESSON)
+    assert scores(course, running_cluster, LESSON)["ann"] == (1, 4)
+
+
+def test_a_check_that_the_model_solution_cannot_pass_here_gives_no_zero(course, running_cluster, tmp_path):
+    course = without_students(course, tmp_path)
+    nbgrader(course, running_cluster, "generate_assignment", OWN)
+    (course / "source" / OWN / "quorum_checks.py").write_text("import a_package_that_this_machine_lacks")
+    hand_in(course, OWN, "ann", readers=READERS)
+    nbgrader(course, running_cluster, "zip_collect", OWN)
+    assert "the model solution fails 19-readers-check" in nbgrader(course, running_cluster, "autograde", OWN, code=1)
+
+
+@pytest.mark.exhaustive("an old release")
+def test_a_course_of_c38fe18_keeps_its_marks_and_marks_further_students(course, running_cluster, tmp_path, monkeypatch):
+    old, course, lesson = tmp_path / "old", tmp_path / "course", "09-paxos"
+    archive = tmp_path / "old.tar"
+    if subprocess.run(["git", "archive", "-o", archive, "c38fe18"], cwd=ROOT, check=False).returncode:
+        pytest.skip("it needs a full git clone")
+    subprocess.run(["tar", "-xf", archive, f"--one-top-level={old.name}"], cwd=tmp_path, check=True)
+
+    def mark(tree, student):
+        monkeypatch.setenv("PYTHONPATH", str(tree))
+        subprocess.run([ROOT / ".venv-course/bin/python", tree / "scripts/course.py", course], check=True)
+        nbgrader(course, running_cluster, "generate_assignment", lesson)
+        hand_in(course, lesson, student, choose=(old / "notebooks/solutions/09-choose.py").read_text())
+        for command in (["zip_collect", lesson, "--force"], ["autograde", lesson], ["export"]):
+            nbgrader(course, running_cluster, *command)
+        return exported_points(course, lesson)
+
+    assert mark(old, "ann") == {"ann": 1}
+    assert mark(ROOT, "bo") == {"ann": 1, "bo": 1}
 
 
 def test_a_released_configuration_gets_the_new_lines_and_a_changed_one_is_kept(course):
@@ -211,7 +280,9 @@ WITHOUT_DISK = SOLUTION.replace("self.disk.save(state)", "pass")
 def test_the_project_is_marked_on_the_students_file_which_then_orders_the_chain(course, running_cluster, tmp_path):
     copy = shutil.copytree(course, tmp_path / "course")
     assert hand_in_the_project(copy, running_cluster, {"ann_lee": SOLUTION}, is_short=True)["ann_lee"] == (20, 20)
-    last_cell = read(copy / "autograded/ann_lee/project-raft/project-raft.ipynb").cells[-1]
+    submitted = copy / "submitted/ann_lee/project-raft"
+    with in_kernel(submitted / "project-raft.ipynb", submitted, running_cluster) as client:
+        _, last_cell = client.execute_cell(["setup", "real"])
     assert last_cell.outputs[-1].get("data", {}).get("text/plain", "").startswith("Valid: "), last_cell.outputs
 
 

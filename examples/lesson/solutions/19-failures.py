@@ -1,0 +1,2 @@
+def failures(servers, writers):
+    return servers - max(writers, readers(servers, writers))

@@ -1,0 +1,2 @@
+def readers(servers, writers):
+    return servers - writers + 1

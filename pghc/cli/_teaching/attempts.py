@@ -1,0 +1,105 @@
+"""Runs one check with the statements that it needs, in a kernel of its own."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Literal, NamedTuple
+
+from nbclient import NotebookClient
+from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
+from nbformat import NotebookNode
+from nbformat.v4 import new_code_cell, new_notebook, new_output
+
+from pghc.cli._teaching.statements import Statement
+from pghc.errors import PghcError
+from pghc.lab.lab import Lab
+
+KERNEL_START_SECONDS = 300
+#: A statement before the check gets this share of the check's time.
+_SHARE_OF_A_STATEMENT = 0.2
+
+
+class NotMarked(Exception):
+    """The marking machine could not judge a submission. The text says why."""
+
+
+class Ending(NamedTuple):
+    """How some code has ended. "verdict" is a check's own red or grey, and "error" is any other exception."""
+
+    kind: Literal["success", "verdict", "error", "timeout", "crash"]
+    outputs: list[NotebookNode]
+    reason: str = ""
+
+
+class Attempts:
+    """Runs checks in ``folder``, each for up to ``seconds``. ``failures``: the statements that have failed so far."""
+
+    def __init__(self, folder: Path, seconds: int) -> None:
+        self.failures: dict[Statement, Ending] = {}
+        self._folder = folder
+        self._seconds = seconds
+
+    def run(self, statements: Sequence[Statement], check: str) -> Ending:
+        """The ending of the check. A statement that hangs or crashes is left out. Raises `NotMarked`."""
+        while True:
+            if needs_cluster(statements):
+                _prepare_cluster()
+            if ending := self._run_in_new_kernel([each for each in statements if not self._is_fatal(each)], check):
+                return ending
+
+    def _is_fatal(self, statement: Statement) -> bool:
+        return statement in self.failures and self.failures[statement].kind in ("timeout", "crash")
+
+    def _run_in_new_kernel(self, statements: Sequence[Statement], check: str) -> Ending | None:
+        """None if a statement has made the kernel useless."""
+        kernel = NotebookClient(new_notebook(), startup_timeout=KERNEL_START_SECONDS, shutdown_kernel="immediate")
+        kernel.iopub_timeout = KERNEL_START_SECONDS
+        environment = os.environ | {"NBGRADER_EXECUTION": "autograde"}
+        silent = subprocess.DEVNULL
+        with kernel.setup_kernel(cwd=str(self._folder), env=environment, stdout=silent, stderr=silent):
+            start = _execute(kernel, "import pghc.lab.checks", KERNEL_START_SECONDS)
+            if start.kind != "success":
+                raise NotMarked(f"a kernel cannot import the checks ({start.reason})")
+            for statement in statements:
+                same_line = "#\n" * (statement.line - 1)  # so that an error names its line in the cell
+                ending = _execute(kernel, same_line + statement.code, round(_SHARE_OF_A_STATEMENT * self._seconds) or 1)
+                if ending.kind != "success":
+                    self.failures[statement] = ending
+                if self._is_fatal(statement):
+                    if (statement.is_import and "pghc" in statement.code) or needs_cluster([statement]):
+                        raise NotMarked(f"`{statement.code}` has failed ({ending.reason})")
+                    return None
+            return _execute(kernel, check, self._seconds)
+
+
+def needs_cluster(statements: Sequence[Statement]) -> bool:
+    return any("Lab" in statement.uses and not statement.is_cheap for statement in statements)
+
+
+def _prepare_cluster() -> None:
+    """The cluster belongs to this process, so it outlives each kernel. An earlier answer may have left a fault."""
+    try:
+        Lab.attach().reset()
+    except (PghcError, OSError) as error:
+        raise NotMarked(f"the cluster does not work ({error})") from error
+
+
+def _execute(kernel: NotebookClient, code: str, seconds: int) -> Ending:
+    cell = new_code_cell(code)
+    kernel.nb.cells.append(cell)
+    kernel.timeout = seconds
+    try:
+        kernel.execute_cell(cell, len(kernel.nb.cells) - 1)
+    except CellExecutionError as error:
+        ending = Ending("verdict" if error.ename == "AssertionError" else "error", [], f"{error.ename}: {error.evalue}")
+    except CellTimeoutError:
+        ending = Ending("timeout", [], f"This code was stopped after {seconds} s.")
+    except DeadKernelError:
+        ending = Ending("crash", [], "The kernel died in this code, perhaps because the memory was full.")
+    else:
+        return Ending("success", cell.outputs)
+    # nbgrader takes the point for an error among the outputs. The reason says more than a traceback of the check
+    return ending._replace(outputs=[new_output("error", ename=ending.kind, evalue="", traceback=[ending.reason])])

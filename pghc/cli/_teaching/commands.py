@@ -1,0 +1,232 @@
+"""`make release`, `make mark` and `make return`. Each is a series of nbgrader's own commands."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from hashlib import sha256
+from pathlib import Path
+
+from pghc.cli._teaching.exchange import copy_submissions, exchange_of_hub
+from pghc.errors import BadInput, PghcError
+
+#: A backstop. Marking has its own limits for each check.
+NBGRADER_SECONDS = 6 * 3600
+#: In the course, the digest of each submission as it was marked
+MARKED = ".pghc-marked"
+
+
+class Assignment:
+    """One assignment of a course. ``problems`` collects what the teacher must look at."""
+
+    def __init__(self, course: Path, name: str, jobs: int) -> None:
+        known = sorted(folder.name for folder in course.glob("source/*"))
+        if not known:
+            raise BadInput(f"{course} has no course", "Run `make course`, or name its directory with COURSE=.")
+        if name not in known:
+            raise BadInput(f"there is no assignment {name!r}", f"Add ASSIGNMENT= with one of {', '.join(known)}.")
+        self.problems: list[str] = []
+        self._course = course.resolve()
+        self._name = name
+        self._jobs = jobs
+        self._exchange = exchange_of_hub()
+
+    def release(self) -> str:
+        self._demand("generate_assignment", self._name, "--force")
+        files = f"The students' files are in {self._course / 'release' / self._name}."
+        if not self._exchange.is_dir():
+            return f"{files} No hub has run here, so hand them out yourself, or release again after `make hub`."
+        self._demand("release_assignment", self._name, "--force", f"--Exchange.root={self._exchange / 'shared'}")
+        return f"{files} On the hub, they can now fetch {self._name}."
+
+    def mark(self) -> str:
+        if not (self._course / "release" / self._name).is_dir():
+            raise BadInput(f"{self._name} is not released, so nothing was marked", "Run `make release` first.")
+        if not re.search(r"^[^#\n]*RunChecks", (self._course / "nbgrader_config.py").read_text(), re.MULTILINE):
+            what = "this course would run the submissions outside containers, so nothing was marked"
+            raise BadInput(what, "Run `make course` to update nbgrader_config.py.")
+        _demand_image()
+        self._collect()
+        students = self._students_in("submitted")
+        self._for_each("marking", students, self._mark_student)
+        self._demand("export")
+        marked = [student for student in students if self._is_marked(student)]
+        return f"The code of {len(marked)} of {len(students)} students is marked: {self._course / 'grades.csv'}"
+
+    def give_back(self) -> str:
+        if not self._students_in("autograded"):
+            raise BadInput(f"no submission of {self._name} is marked, so nothing was returned", "Run `make mark`.")
+        for student in self._students_in("submitted"):
+            if not self._is_marked(student):
+                self.problems.append(f"{student} is not marked, and got no new feedback. Run `make mark` again.")
+        self._demand("generate_feedback", self._name, "--force")
+        self._demand("export")
+        on_hub = []
+        for student in self._students_in("autograded"):
+            if (self._folder("feedback", student) / "submission_secret.txt").exists():
+                on_hub.append(student)
+        returned = self._for_each("returning", on_hub, self._return_to_student)
+        return f"{returned} students can fetch their feedback on the hub. All of it is in {self._course / 'feedback'}."
+
+    def _collect(self) -> None:
+        with tempfile.TemporaryDirectory() as copy:
+            self.problems += copy_submissions(self._exchange, self._name, Path(copy))
+            self._demand(
+                "collect", self._name, "--update", f"--Exchange.root={copy}", "--ExchangeCollect.check_owner=0"
+            )
+        if (self._course / "downloaded" / self._name / "archive").is_dir():
+            self.problems += _logged("ERROR", self._demand("zip_collect", self._name, "--force"))
+
+    def _mark_student(self, student: str) -> bool:
+        record = self._course / MARKED / self._name / student
+        digest = _digest(self._folder("submitted", student))
+        if record.exists() and record.read_text() == digest and self._is_marked(student):
+            return True
+        # Without a record, nbgrader keeps the marks that its own command has given
+        again = ["--force"] if record.exists() else []
+        record.parent.mkdir(parents=True, exist_ok=True)
+        record.write_text("")
+        done = self._nbgrader("autograde", self._name, f"--student={student}", f"--RunChecks.image={_image()}", *again)
+        log = record.parent / f"{student}.log"
+        log.write_text(done.stderr)
+        for warning in _logged("WARNING", done.stderr):
+            if f"'{student}'" in warning:
+                _say(warning)
+        if done.returncode:
+            reasons = [error for error in _logged("ERROR", done.stderr) if error.startswith(f"{student} ")]
+            reason = reasons[0] if reasons else f"{student} is not marked. The submission may be damaged."
+            self.problems.append(f"{reason} See {log}")
+            return False
+        record.write_text(digest)
+        return True
+
+    def _return_to_student(self, student: str) -> bool:
+        own = self._exchange / "students" / student
+        done = self._nbgrader("release_feedback", self._name, f"--student={student}", f"--Exchange.root={own}")
+        if done.returncode:
+            self.problems.append(f"{student} got no feedback: {done.stderr.strip()}")
+        return done.returncode == 0
+
+    def _for_each(self, doing: str, students: Sequence[str], work: Callable[[str], bool]) -> int:
+        """Work on the students in parallel, with a line of progress. Returns for how many that has succeeded."""
+        pool = ThreadPoolExecutor(self._jobs)
+        try:
+            running = [pool.submit(work, student) for student in students]
+            _show_progress(f"{doing}: 0 of {len(students)}")
+            for count, _ in enumerate(as_completed(running), 1):
+                _show_progress(f"{doing}: {count} of {len(students)}")
+            return len([each for each in running if each.result()])
+        finally:
+            pool.shutdown(cancel_futures=True)
+
+    def _is_marked(self, student: str) -> bool:
+        record = self._course / MARKED / self._name / student
+        was_interrupted = record.exists() and not record.read_text()
+        return self._folder("autograded", student).is_dir() and not was_interrupted
+
+    def _students_in(self, step: str) -> list[str]:
+        return sorted(folder.parent.name for folder in self._course.glob(f"{step}/*/{self._name}"))
+
+    def _folder(self, step: str, student: str) -> Path:
+        return self._course / step / student / self._name
+
+    def _demand(self, *arguments: str) -> str:
+        """nbgrader's log. Raises `BadInput` if the command fails."""
+        done = self._nbgrader(*arguments)
+        if done.returncode:
+            raise BadInput(
+                f"nbgrader {arguments[0]} has failed:\n{done.stderr.strip().rstrip('.')}", "Repair that, and try again."
+            )
+        return done.stderr
+
+    def _nbgrader(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, "-m", "nbgrader", *arguments]
+        if setpriv := shutil.which("setpriv"):  # on Linux, it then also ends with a killed parent
+            command = [setpriv, "--pdeathsig=INT", *command]
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}"  # it calls alembic
+        return subprocess.run(
+            command,
+            cwd=self._course,
+            env=os.environ | {"PATH": path},
+            capture_output=True,
+            text=True,
+            timeout=NBGRADER_SECONDS,
+            check=False,
+        )
+
+
+def _image() -> str:
+    return os.environ.get("PGHC_IMAGE", "pghc-lab")
+
+
+def _demand_image() -> None:
+    probe = [
+        "docker",
+        "run",
+        "--rm",
+        "--pull=never",
+        "--network=none",
+        _image(),
+        "python",
+        "-c",
+        f"import {__package__}",
+    ]
+    try:
+        subprocess.run(probe, capture_output=True, timeout=300, check=True)
+    except (OSError, subprocess.SubprocessError) as error:
+        what = f"Docker cannot run a current image {_image()}, so nothing was marked"
+        raise BadInput(what, "Start Docker, and build the image with cluster/hub/image.sh.") from error
+
+
+def _digest(folder: Path) -> str:
+    digest = sha256()
+    for file in sorted(folder.rglob("*")):
+        if file.is_file():
+            digest.update(bytes(file.relative_to(folder)) + file.read_bytes())
+    return digest.hexdigest()
+
+
+def _logged(level: str, log: str) -> list[str]:
+    return re.findall(rf"^\[\w+ \| {level}\] (.*)", log, re.MULTILINE)
+
+
+def _show_progress(text: str) -> None:
+    sys.stdout.write(f"{text}\r" if sys.stdout.isatty() else f"{text}\n")
+    sys.stdout.flush()
+
+
+def _say(text: str) -> None:
+    sys.stdout.write(f"{text}\n")
+
+
+def main() -> int:
+    actions = {"release": Assignment.release, "mark": Assignment.mark, "return": Assignment.give_back}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("action", choices=actions)
+    parser.add_argument("course", type=Path)
+    parser.add_argument("assignment")
+    parser.add_argument("--jobs", type=int, default=min(os.cpu_count() or 1, 8))
+    arguments = parser.parse_args()
+    try:
+        assignment = Assignment(arguments.course, arguments.assignment, max(arguments.jobs, 1))
+        _say(actions[arguments.action](assignment))
+    except PghcError as error:
+        sys.stderr.write(f"{error}\n")
+        return 2
+    except KeyboardInterrupt:
+        sys.stderr.write("Interrupted. Run the same command again to continue.\n")
+        return 130
+    for problem in sorted(assignment.problems):
+        sys.stderr.write(f"{problem}\n")
+    return 1 if assignment.problems else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

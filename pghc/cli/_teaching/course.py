@@ -1,0 +1,111 @@
+"""Makes and updates the directory of an nbgrader course. It keeps what the teacher has changed or released."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from hashlib import sha256
+from pathlib import Path
+
+#: By assignment and file, the digest of the version that was put there last.
+RECORD = ".pghc-course.json"
+CONFIGURATION = """\
+c = get_config()
+c.CourseDirectory.course_id = "pghc"
+c.ClearSolutions.code_stub = {"python": ""}  # the lesson's empty exercise is above each solution
+c.ExecutePreprocessor.timeout = 300  # seconds per cell
+# alice_02-chain.ipynb; a name may have an underscore
+c.FileNameCollectorPlugin.named_regexp = r".*/(?P<student_id>[^/]+)_(?P<file_id>[0-9][0-9]-[^/.]+)"
+"""
+#: Later versions have added the next two parts. A later line overrides an earlier one.
+GRADING = """\
+# Only a check's verdict decides its point, and no warning on standard error
+c.IgnorePattern.enabled = True
+c.IgnorePattern.pattern = "."
+# A copied or damaged cell does not stop the grading
+c.Autograde.sanitize_preprocessors.prepend(["pghc.cli._grading.RestoreMetadata"])
+# The project is also handed in as alice_raft.py, which the starter file must not replace
+c.Autograde.exclude_overwriting = {"project-raft": ["raft.py"]}
+c.FileNameCollectorPlugin.valid_ext = [".ipynb", ".py"]
+files = r"[0-9][0-9]-[^/.]+|project-raft|raft[.]py$"
+c.FileNameCollectorPlugin.named_regexp = rf".*/(?P<student_id>[^/]+)_(?P<file_id>{files})"
+"""
+MARKING = """\
+# Each check runs by itself, without the experiments. A failure of this machine gives no zero
+c.Autograde.autograde_preprocessors = [
+    "pghc.cli._teaching.marking.RunChecks",
+    "nbgrader.preprocessors.IgnorePattern",
+    "nbconvert.preprocessors.ClearMetadataPreprocessor",
+    "nbgrader.preprocessors.LimitOutput",
+    "nbgrader.preprocessors.SaveAutoGrades",
+    "nbgrader.preprocessors.AssignLatePenalties",
+    "nbgrader.preprocessors.CheckCellMetadata",
+]
+c.ExportApp.plugin_class = "pghc.cli._teaching.marking.ExportMarked"
+# The names of Moodle, of Canvas and of browsers
+c.ZipCollectApp.extractor_plugin = "pghc.cli._teaching.downloads.WebsiteExtractor"
+c.ZipCollectApp.collector_plugin = "pghc.cli._teaching.downloads.WebsiteCollector"
+"""
+
+
+def update_configuration(course: Path) -> Iterator[str]:
+    """Write nbgrader's configuration. If the teacher has changed it, give a message with the lines that it lacks."""
+    file = course / "nbgrader_config.py"
+    whole = CONFIGURATION + GRADING + MARKING
+    old = file.read_text() if file.exists() else CONFIGURATION
+    if old.startswith(CONFIGURATION) and whole.startswith(old):  # an earlier version has made it
+        file.write_text(whole)
+        return
+    lacking = "" if "RestoreMetadata" in old and "exclude_overwriting" in old else GRADING
+    lacking += "" if "RunChecks" in old else MARKING
+    if lacking:
+        yield f"You have changed {file}, so it was kept. Add these lines to it:\n\n{lacking}"
+
+
+def update_assignments(course: Path, assignments: Mapping[str, Mapping[str, bytes]]) -> Iterator[str]:
+    """Put the files of each assignment into ``source``, and give a message about each one that is not up to date."""
+    record: dict[str, dict[str, str]] = {}
+    with suppress(FileNotFoundError, ValueError):  # without a record, every file counts as changed
+        record = json.loads((course / RECORD).read_text())
+    made = updated = 0
+    for name, files in assignments.items():
+        folder = course / "source" / name
+        new = {file: _digest(file, content) for file, content in files.items()}
+        now = {file: _digest(file, (folder / file).read_bytes()) for file in files if (folder / file).exists()}
+        if now and now != new and (reason := _reason_to_keep(course, name, now, record.get(name))):
+            yield f"{name} differs from its lesson, and was kept. {reason}"
+            continue
+        if now != new:
+            folder.mkdir(parents=True, exist_ok=True)
+            for file, content in files.items():
+                (folder / file).write_bytes(content)
+            if now:
+                updated += 1
+            else:
+                made += 1
+        record[name] = new
+        (course / RECORD).write_text(json.dumps(record, indent=1))
+    yield f"Made {made} assignments in {course}, and updated {updated}."
+
+
+def _reason_to_keep(course: Path, name: str, now: Mapping[str, str], recorded: Mapping[str, str] | None) -> str:
+    remedy = f"To get the new version, move source/{name} away and run this command again."
+    if (course / "release" / name).exists():
+        return f"It is released, and its marks depend on it. {remedy}"
+    if recorded is None:
+        return f"There is no record of whether you have changed it. {remedy}"
+    return "" if now.items() <= recorded.items() else f"You have changed it. {remedy}"
+
+
+def _digest(name: str, content: bytes) -> str:
+    """A hash of the file. Running and saving a notebook does not change it."""
+    if name.endswith(".ipynb"):
+        with suppress(ValueError, KeyError, TypeError):
+            cells = []
+            for cell in json.loads(content)["cells"]:
+                cells.append(
+                    ["".join(cell["source"]), cell["metadata"].get("nbgrader"), cell["metadata"].get("tags", [])]
+                )
+            content = json.dumps(cells, sort_keys=True).encode()
+    return sha256(content).hexdigest()

@@ -1,0 +1,87 @@
+"""Tells whose submission a downloaded file is, and which file of the assignment."""
+
+from __future__ import annotations
+
+import json
+import re
+import unicodedata
+from collections import defaultdict
+from collections.abc import Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+#: "Ann Lee_4711_assignsubmission_file", as a folder or before the file's name. The number tells namesakes apart.
+_MOODLE = re.compile(r"(?P<name>.+)_(?P<number>\d+)_assignsubmission_file")
+#: "leeann_LATE_1001_50001_", with the numbers of the student and of the file
+_CANVAS = re.compile(r"(?P<name>[^_]+?)(?:_LATE|_late)?_(?P<number>\d+)_\d+_")
+
+
+class HandedIn(NamedTuple):
+    student: str
+    file: str  # its name in the release
+
+
+class SortedDownload(NamedTuple):
+    """``problems`` has a sentence for each file that is not among the ``recognized`` ones."""
+
+    recognized: dict[Path, HandedIn]
+    problems: list[str]
+
+
+def sort_download(folder: Path, release: Path) -> SortedDownload:
+    """Recognize the files in ``folder`` as versions of those in ``release``."""
+    released = {file.name: _grade_ids(file) for file in release.glob("*") if file.is_file()}
+    candidates: defaultdict[HandedIn, list[Path]] = defaultdict(list)
+    problems = []
+    for path in sorted(folder.rglob("*")):
+        relative = path.relative_to(folder)
+        if not path.is_file() or any(part.startswith((".", "__MACOSX", "__pycache__")) for part in relative.parts):
+            continue
+        file = _released_name(path, released)
+        student = _student_of(relative, file) if file else None
+        if not file:
+            problems.append(f"{relative} is no file of {release.name}. Remove it, or give it the name of one.")
+        elif not student:
+            problems.append(f"{relative} names no student. Rename it to STUDENT_{file}.")
+        else:
+            candidates[HandedIn(student, file)].append(path)
+    undecided = set()
+    for handed_in, paths in candidates.items():
+        if len({path.read_bytes() for path in paths}) > 1:
+            names = " and ".join(str(path.relative_to(folder)) for path in paths)
+            problems.append(f"{handed_in.student} was not collected, because {names} differ. Keep only one of them.")
+            undecided.add(handed_in.student)
+    recognized = {paths[0]: each for each, paths in candidates.items() if each.student not in undecided}
+    return SortedDownload(recognized, problems)
+
+
+def _released_name(path: Path, released: Mapping[str, set[str]]) -> str | None:
+    """A notebook is known by its graded cells. Any other file has the released name, with any ending after it."""
+    if grade_ids := _grade_ids(path):
+        return next((name for name, known in released.items() if known & grade_ids), None)
+    for name in sorted(released, key=len, reverse=True):
+        stem, suffix = re.escape(Path(name).stem), re.escape(Path(name).suffix)
+        if re.search(rf"(^|_){stem}([\W_].*)?{suffix}([\W_].*)?$", path.name, re.IGNORECASE):
+            return name
+    return None
+
+
+def _student_of(path: Path, file: str) -> str | None:
+    for part in path.parts:
+        if found := _MOODLE.match(part) or _CANVAS.match(part):
+            return _as_id(f"{found['name']}_{found['number']}".replace(" ", "_"))
+    found = re.match(rf"(.+)_{re.escape(Path(file).stem)}", path.name, re.IGNORECASE)
+    return _as_id(found[1]) if found else None
+
+
+def _as_id(name: str) -> str:
+    """nbgrader uses an id in patterns of files, and writes it to its CSV file without quotes."""
+    return re.sub(r'[][*?+,"\n]', "", unicodedata.normalize("NFC", name)).lstrip(".-= ")
+
+
+def _grade_ids(file: Path) -> set[str]:
+    try:
+        cells = json.loads(file.read_bytes())["cells"]
+        return {cell["metadata"].get("nbgrader", {}).get("grade_id") for cell in cells} - {None}
+    except (ValueError, KeyError, TypeError, AttributeError):  # it is no notebook
+        return set()

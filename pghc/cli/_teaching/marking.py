@@ -1,0 +1,75 @@
+"""The steps of `nbgrader autograde` and `nbgrader export` that the course's configuration replaces."""
+
+from __future__ import annotations
+
+import csv
+from pathlib import Path
+from typing import Any
+
+from nbformat import NotebookNode
+from nbgrader.plugins import CsvExportPlugin
+from nbgrader.preprocessors import Execute
+from traitlets import Unicode
+
+from pghc.cli._grading import teachers_notebook
+from pghc.cli._teaching.attempts import NotMarked
+from pghc.cli._teaching.container import run_checks_in
+from pghc.cli._teaching.verdicts import is_check, run_checks
+
+#: In place of a timeout that the teacher has turned off
+_LONGEST_CHECK_SECONDS = 3600
+
+
+class RunChecks(Execute):  # type: ignore[misc]  # nbgrader has no types
+    """Runs only the checks of a lesson. nbgrader then gives the points, or names the student if this step fails."""
+
+    image = Unicode(help="Run each submission in a container of this image.").tag(config=True)
+
+    def preprocess(self, nb: NotebookNode, resources: dict[str, Any]) -> tuple[NotebookNode, dict[str, Any]]:
+        teachers = teachers_notebook(self.config, resources)
+        if not self.image and not _is_lesson(teachers):
+            super().preprocess(nb, resources)
+            return nb, resources
+        seconds = self.timeout if self.timeout and self.timeout > 0 else _LONGEST_CHECK_SECONDS
+        job = nb, teachers, Path(resources["metadata"]["path"]), seconds
+        try:
+            outputs = run_checks_in(self.image, *job) if self.image else run_checks(*job)
+        except NotMarked as error:
+            student = resources["nbgrader"]["student"]
+            self.log.error("%s is not marked, because %s. Repair that, and mark again.", student, error)  # noqa: TRY400
+            raise
+        for index, cell in enumerate(nb.cells):
+            if cell.cell_type == "code":
+                cell.outputs = outputs.get(index, [])
+        return nb, resources
+
+
+def _is_lesson(notebook: NotebookNode) -> bool:
+    """Whether all its checks have a lesson's tags. The tests of another assignment may need the whole notebook."""
+    for cell in filter(is_check, notebook.cells):
+        if not any(tag.startswith(("check-", "stage-")) for tag in cell.metadata.get("tags", [])):
+            return False
+    return any(map(is_check, notebook.cells))
+
+
+class ExportMarked(CsvExportPlugin):  # type: ignore[misc]  # nbgrader has no types
+    """Leaves out each submission that is not marked. nbgrader would export it with 0 points."""
+
+    def export(self, gradebook: object) -> None:
+        super().export(gradebook)
+        file = Path(self.to or "grades.csv")
+        heading, *lines = file.read_text().splitlines(keepends=True)
+        kept = []
+        for line in lines:
+            [row] = csv.DictReader([heading, line])
+            if self._is_unmarked(row["student_id"], row["assignment"]) and row["raw_score"] == "0.0":
+                self.log.warning("%s is not marked for %s, and was left out.", row["student_id"], row["assignment"])
+            else:
+                kept.append(line)
+        file.write_text("".join([heading, *kept]))
+
+    def _is_unmarked(self, student: str, assignment: str) -> bool:
+        course = self.parent.coursedir
+        submitted = Path(course.format_path(course.submitted_directory, student, assignment))
+        marked = Path(course.format_path(course.autograded_directory, student, assignment))
+        return submitted.exists() and not marked.exists()

@@ -1,0 +1,117 @@
+"""Selects the statements of a notebook that a check needs. The lesson's experiments are not among them.
+
+One cell often has both a function that an answer may call, and an experiment. So the unit is the statement.
+"""
+
+from __future__ import annotations
+
+import ast
+import symtable
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from IPython.core.inputtransformer2 import TransformerManager
+
+#: A statement that uses one of these is an experiment, unless the check needs a name that it defines.
+_OF_EXPERIMENTS = frozenset({"lab", "Lab", "checks"})
+_DEFINITIONS = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDef)
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A statement at the top level of a cell."""
+
+    code: str
+    cell: int | None  # its cell's index in the submission. None for a statement of the teacher's notebook
+    line: int = 1
+    defines: frozenset[str] = frozenset()  # the global names that it binds
+    changes: frozenset[str] = frozenset()  # those whose objects it may change
+    uses: frozenset[str] = frozenset()  # also within its functions
+    is_import: bool = False
+    is_cheap: bool = False  # it only defines a name
+
+
+def statements_of(source: str, cell: int | None = None) -> list[Statement]:
+    """The statements of a cell. A cell with a syntax error is one statement, which fails when it runs."""
+    try:
+        code = TransformerManager().transform_cell(source)
+        return [_statement(code, node, cell) for node in ast.parse(code).body]
+    except (SyntaxError, ValueError, RecursionError):
+        return [Statement(source, cell)]
+
+
+def needed_for(check: str, statements: Sequence[Statement]) -> set[Statement]:
+    """The statements that define or change a name on which the check depends."""
+    names: set[str] = set()
+    for statement in statements_of(check):
+        names |= statement.uses
+    imported: set[str] = set()
+    for statement in statements:
+        if statement.is_import:
+            imported |= statement.defines
+    needed: set[Statement] = set()
+    while found := {each for each in statements if (each.defines | (each.changes - imported)) & names} - needed:
+        needed |= found
+        for statement in found:
+            names |= statement.uses
+    return needed
+
+
+def select_for(check: str, statements: Sequence[Statement], lessons_code: Collection[str]) -> list[Statement]:
+    """The statements to run before the check.
+
+    Those that the student has written run in any case, unless they use the lab. They may write a file, for example.
+    """
+    needed = needed_for(check, statements)
+    selected = []
+    for statement in statements:
+        is_students = statement.code not in lessons_code and not statement.uses & _OF_EXPERIMENTS
+        if statement in needed or statement.is_cheap or is_students:
+            selected.append(statement)
+    return selected
+
+
+def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> Statement:
+    decorators = [f"@{ast.unparse(each)}\n" for each in getattr(node, "decorator_list", [])]
+    code = "".join(decorators) + (ast.get_source_segment(cell_code, node) or "")
+    table = symtable.symtable(code, "<cell>", "exec")
+    defines = frozenset(each.get_name() for each in table.get_symbols() if each.is_assigned() or each.is_imported())
+    uses = frozenset(_global_names(table))
+    is_definition = isinstance(node, _DEFINITIONS)
+    has_no_effect = is_definition or isinstance(node, ast.ClassDef) or bool(uses & _OF_EXPERIMENTS)
+    return Statement(
+        code,
+        cell,
+        node.lineno - len(decorators),
+        defines,
+        changes=frozenset() if has_no_effect else frozenset(_changed_names(node)),
+        uses=uses,
+        is_import=isinstance(node, ast.Import | ast.ImportFrom),
+        is_cheap=is_definition or (isinstance(node, ast.Assign) and not uses),
+    )
+
+
+def _global_names(table: symtable.SymbolTable) -> Iterator[str]:
+    for symbol in table.get_symbols():
+        if symbol.is_referenced() and symbol.is_global():
+            yield symbol.get_name()
+    for inner in table.get_children():
+        yield from _global_names(inner)
+
+
+def _changed_names(statement: ast.stmt) -> Iterator[str]:
+    """The names in ``name[key] = ...``, ``name.field = ...``, and ``name.method(...)`` as a statement."""
+    for node in ast.walk(statement):
+        target: ast.expr | None = None
+        if isinstance(node, ast.Subscript | ast.Attribute) and not isinstance(node.ctx, ast.Load):
+            target = node.value
+        elif (
+            isinstance(node, ast.Expr)
+            and isinstance(node.value, ast.Call)
+            and isinstance(node.value.func, ast.Attribute)
+        ):
+            target = node.value.func.value
+        while isinstance(target, ast.Subscript | ast.Attribute):
+            target = target.value
+        if isinstance(target, ast.Name):
+            yield target.id

@@ -1,0 +1,114 @@
+"""Runs each check of a submission by itself, so that only a verdict on its own answer can cost its point.
+
+- The model solutions take the place of earlier answers that have failed.
+- If this machine may have caused a failure, the model solution must pass the same check. Otherwise nothing is marked.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from nbformat import NotebookNode
+
+from pghc.cli._teaching.attempts import Attempts, Ending, NotMarked, needs_cluster
+from pghc.cli._teaching.statements import Statement, needed_for, select_for, statements_of
+
+#: By the index of a cell in the submission
+Outputs = dict[int, list[NotebookNode]]
+
+
+def run_checks(submission: NotebookNode, teachers: NotebookNode, folder: Path, seconds: int) -> Outputs:
+    """The outputs of the submission's checks, and the errors of its answers. Raises `NotMarked`."""
+    return _Submission(submission, _TeachersLesson(teachers), Attempts(folder, seconds)).run_checks()
+
+
+def is_check(cell: NotebookNode) -> bool:
+    return cell.cell_type == "code" and bool(_marks(cell).get("grade")) and not _is_answer(cell)
+
+
+def _is_answer(cell: NotebookNode) -> bool:
+    return bool(_marks(cell).get("solution"))
+
+
+def _marks(cell: NotebookNode) -> dict[str, str]:
+    return dict(cell.metadata.get("nbgrader", {}))
+
+
+class _TeachersLesson:
+    """The teacher's notebook as statements. Each dictionary has the grade_ids of the checks as its keys."""
+
+    def __init__(self, notebook: NotebookNode) -> None:
+        self.solved: dict[str, list[Statement]] = {}  # all before the check
+        self.given: dict[str, list[Statement]] = {}  # the same without the exercises
+        self.model: dict[str, list[Statement]] = {}  # the exercises since the previous check, with their solutions
+        solved: list[Statement] = []
+        given: list[Statement] = []
+        model: list[Statement] = []
+        for cell in notebook.cells:
+            if is_check(cell):
+                name = _marks(cell)["grade_id"]
+                self.solved[name], self.given[name], self.model[name] = list(solved), list(given), model
+                model = []
+            if cell.cell_type == "code":
+                statements = _statements_to_keep(cell)
+                solved += statements
+                (model if _is_answer(cell) else given).extend(statements)
+        self.code = {statement.code for statement in given}
+
+
+def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[Statement]:
+    """Later checks may need the definitions in the cell of a check, but not the check itself."""
+    return [each for each in statements_of(cell.source, index) if each.defines or not is_check(cell)]
+
+
+class _Submission:
+    def __init__(self, notebook: NotebookNode, lesson: _TeachersLesson, attempts: Attempts) -> None:
+        self._cells = notebook.cells
+        self._lesson = lesson
+        self._attempts = attempts
+
+    def run_checks(self) -> Outputs:
+        outputs: Outputs = {}
+        statements: list[Statement] = []
+        models: set[Statement] = set()
+        for index, cell in enumerate(self._cells):
+            if is_check(cell):
+                name = _marks(cell)["grade_id"]
+                ending = self._best_ending(name, cell.source, statements, models)
+                outputs[index] = ending.outputs
+                if ending.kind != "success":
+                    statements += self._lesson.model[name]
+                    models.update(self._lesson.model[name])
+            if cell.cell_type == "code":
+                statements += _statements_to_keep(cell, index)
+        for statement, failure in self._attempts.failures.items():
+            if statement.cell is not None and (_is_answer(self._cells[statement.cell]) or statement.is_import):
+                outputs.setdefault(statement.cell, failure.outputs)
+        return outputs
+
+    def _best_ending(self, name: str, check: str, statements: list[Statement], models: set[Statement]) -> Ending:
+        """Try the student's own code. If it fails and builds on a failed answer, try it on that answer's model."""
+        present = {statement.code for statement in statements if statement not in models}
+        deleted = [each for each in self._lesson.given[name] if each.is_import or each.code not in present]
+        own = deleted + [statement for statement in statements if statement not in models]
+        ending = self._confirmed_ending(name, check, own)
+        needed = needed_for(check, deleted + statements)
+        if ending.kind != "success" and any(not statement.is_import for statement in needed & models):
+            return self._confirmed_ending(name, check, deleted + statements)
+        return ending
+
+    def _confirmed_ending(self, name: str, check: str, statements: list[Statement]) -> Ending:
+        """The ending of the check, once this machine is ruled out as the cause of a failure."""
+        selected = select_for(check, statements, self._lesson.code)
+        ending = self._attempts.run(selected, check)
+        if ending.kind == "success" or (ending.kind == "verdict" and not needs_cluster(selected)):
+            return ending
+        if self._lesson.model[name]:
+            control = self._attempts.run(select_for(check, self._lesson.solved[name], self._lesson.code), check)
+            if control.kind != "success":
+                raise NotMarked(f"the model solution fails {name}, too ({control.reason})")
+        elif ending.kind == "timeout":
+            raise NotMarked(f"{name} needs more time than ExecutePreprocessor.timeout in nbgrader_config.py allows")
+        if ending.kind in ("error", "crash"):  # the machine may have recovered before the model solution ran
+            return self._attempts.run(selected, check)
+        return ending

@@ -1,0 +1,137 @@
+"""The course, the downloads and the exchange, without nbgrader."""
+
+import shutil
+
+import nbformat
+import pytest
+
+from pghc.cli import copies
+from pghc.cli._teaching.assignments import files_of_assignment
+from pghc.cli._teaching.course import update_assignments
+from pghc.cli._teaching.exchange import copy_submissions
+from pghc.cli._teaching.file_names import sort_download
+from pghc.cli._teaching.statements import select_for, statements_of
+from pghc.errors import BadInput
+from tests.helpers import ROOT
+
+NOTEBOOKS = ROOT / "notebooks"
+PROJECT = ROOT / "scripts/project"
+
+
+@pytest.fixture
+def lesson(tmp_path):
+    return shutil.copytree(ROOT / "examples/lesson", tmp_path / "mine") / "19-overlap.ipynb"
+
+
+def assignment_of(lesson, part="", instead=""):
+    assert part in lesson.read_text()
+    lesson.write_text(lesson.read_text().replace(part, instead))
+    return files_of_assignment(lesson, lesson.parent / "solutions")
+
+
+def graded_cells(content):
+    cells = nbformat.reads(content.decode(), 4).cells
+    return {cell.metadata.nbgrader.grade_id: cell.source for cell in cells if "nbgrader" in cell.metadata}
+
+
+def test_tags_give_the_graded_cells_and_only_imported_files_go_along(lesson):
+    (lesson.parent / "notes.py").write_text("secret = 1")
+    files = assignment_of(lesson, "check_readers(readers)", r"import math\ncheck_readers(readers)  # quick")
+    assert sorted(files) == ["19-overlap.ipynb", "quorum_checks.py"]
+    cells = graded_cells(files[lesson.name])
+    assert cells["19-readers-check"] == "import math\ndisplay(check_readers(readers))  # quick"
+    assert cells["19-readers-exercise"].endswith("servers - writers + 1\n### END SOLUTION")
+    assert cells["19-question-1"].startswith("A read then needs only one server")
+
+
+@pytest.mark.parametrize(
+    ("part", "instead", "said"),
+    [
+        ('"check-readers"', '"other"', "cell 4 .*has no check"),
+        ('"exercise-readers"', '"other"', "cell 5 .*has no exercise"),
+        ('-readers"', '-voters"', "cell 4 .*no model solution.*19-voters.py"),
+        ('-failures"', '-readers"', "cell 7 .*this tag is wrong"),
+        ("check_readers(readers)", "check_readers(", "cell 5 .*line 1 is not Python"),
+        ("check_readers(readers)", "# later", "cell 5 .*every answer would pass"),
+        ("reach all servers?", r"reach all?\n2. Why?", "cell 9: there are 2 questions, but 1 model answers"),
+    ],
+)
+def test_a_broken_convention_names_its_file_and_cell(lesson, part, instead, said):
+    with pytest.raises(BadInput, match=f"19-overlap.ipynb, {said}"):
+        assignment_of(lesson, part, instead)
+
+
+def test_a_students_copy_has_every_graded_cell_and_no_model_answer(tmp_path):
+    copies.update(tmp_path, NOTEBOOKS, "1")
+    for lesson in NOTEBOOKS.glob("[0-9]-*/*.ipynb"):
+        students = graded_cells((tmp_path / lesson.relative_to(NOTEBOOKS)).read_bytes())
+        assert list(students) == list(graded_cells(files_of_assignment(lesson, NOTEBOOKS / "solutions")[lesson.name]))
+        assert {text for name, text in students.items() if "question" in name} == {"YOUR ANSWER HERE"}
+
+
+def test_an_untouched_assignment_is_updated_and_a_changed_or_released_one_is_named(tmp_path):
+    names = ["untouched", "changed", "released"]
+    list(update_assignments(tmp_path, {name: {"a.py": b"old"} for name in names}))
+    (tmp_path / "source/changed/a.py").write_text("mine")
+    (tmp_path / "release/released").mkdir(parents=True)
+    said = list(update_assignments(tmp_path, {name: {"a.py": b"new"} for name in names}))
+    assert [(tmp_path / "source" / name / "a.py").read_text() for name in names] == ["new", "mine", "old"]
+    assert [sentence.split()[0] for sentence in said] == ["changed", "released", "Made"]
+
+
+def download(folder, files):
+    for name, content in files.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_bytes(content)
+    return sort_download(folder, PROJECT)
+
+
+@pytest.mark.parametrize(
+    ("name", "student", "file"),
+    [
+        ("ann_lee_raft.py", "ann_lee", "raft.py"),
+        ("ann_raft-1.py", "ann", "raft.py"),
+        ("ann_raft.py.txt", "ann", "raft.py"),
+        ("ann_project-raft (1).ipynb", "ann", "project-raft.ipynb"),
+        ("Lee, Zoë_4711_assignsubmission_file/final version.ipynb", "Lee_Zoë_4711", "project-raft.ipynb"),
+        ("Ann Lee_4711_assignsubmission_file_raft.py", "Ann_Lee_4711", "raft.py"),
+        ("kimbo_LATE_1002_50004_raft-2.py", "kimbo_1002", "raft.py"),
+        ("kimbo_1002_50003_project-raft-Copy1.ipynb", "kimbo_1002", "project-raft.ipynb"),
+    ],
+)
+def test_a_download_is_recognized_as_it_comes(tmp_path, name, student, file):
+    found = download(tmp_path, {name: (PROJECT / file).read_bytes(), "__MACOSX/._raft.py": b""})
+    assert found == ({tmp_path / name: (student, file)}, [])
+
+
+def test_a_stray_file_another_lesson_and_a_student_with_two_candidates_are_named(tmp_path):
+    other_lesson = (NOTEBOOKS / "1-core/02-chain.ipynb").read_bytes()
+    files = {"raft.py": b"", "cy_project-raft.ipynb": other_lesson, "ann_raft.py": b"1", "ann_raft (1).py": b"2"}
+    found = download(tmp_path, files | {"bo_raft.py": b"same", "bo_raft (1).py": b"same"})
+    assert list(found.recognized.values()) == [("bo", "raft.py")]
+    assert [problem.split()[0] for problem in found.problems] == ["cy_project-raft.ipynb", "raft.py", "ann"]
+
+
+def test_a_submission_belongs_to_the_owner_of_its_folder_and_no_link_is_followed(tmp_path):
+    rest = "+02+2027-01-01 10:00:00.000000 UTC+x"
+    ann, bo, cy = (tmp_path / f"students/{name}/pghc/inbound/bo{rest}" for name in ("ann", "bo", "cy"))
+    for folder in (ann, bo, cy.parent):
+        folder.mkdir(parents=True)
+    (ann / "02.ipynb").write_text("mine")
+    (bo / "02.ipynb").symlink_to(ann / "02.ipynb")
+    cy.symlink_to(ann)
+    problems = list(copy_submissions(tmp_path, "02", tmp_path / "copy"))
+    assert [file.parent.name for file in (tmp_path / "copy").rglob("02.ipynb")] == [f"ann{rest}"]
+    assert [problem.split()[3] for problem in problems] == ["bo", "cy"]
+
+
+def test_a_check_gets_what_it_depends_on_and_the_students_own_statements_but_no_experiment():
+    needed = statements_of("import time\nlab = Lab.attach()\nNAMES = list('ab')\nNAMES.append('c')")
+    experiments = statements_of(
+        "lab.reset()\nwith lab.database() as db: time.sleep(9)\nrun = slow(NAMES)\ntime.sleep(9)"
+    )
+    students = statements_of(
+        "%load_ext autoreload\n@cache\ndef answer(db):\n    run = time.time()\n    return run, NAMES"
+    )
+    lessons_code = {statement.code for statement in needed + experiments}
+    assert select_for("checks.it(lab, answer)", needed + experiments + students, lessons_code) == needed + students
