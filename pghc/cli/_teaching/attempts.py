@@ -69,7 +69,7 @@ class Attempts:
                 if ending.kind != "success":
                     self.failures[statement] = ending
                 if self._is_fatal(statement):
-                    if (statement.is_import and "pghc" in statement.code) or needs_cluster([statement]):
+                    if needs_cluster([statement]):
                         raise NotMarked(f"`{statement.code}` has failed ({ending.reason})")
                     return None
             return _execute(kernel, check, self._seconds)

@@ -40,7 +40,7 @@ def sort_download(folder: Path, release: Path) -> SortedDownload:
         file = _released_name(path, released)
         student = _student_of(relative, file) if file else None
         if not file:
-            problems.append(f"{relative} is no file of {release.name}. Remove it, or give it the name of one.")
+            problems.append(f"{relative} is not a file of {release.name}. Remove it, or give it the name of one.")
         elif not student:
             problems.append(f"{relative} names no student. Rename it to STUDENT_{file}.")
         else:
@@ -83,5 +83,5 @@ def _grade_ids(file: Path) -> set[str]:
     try:
         cells = json.loads(file.read_bytes())["cells"]
         return {cell["metadata"].get("nbgrader", {}).get("grade_id") for cell in cells} - {None}
-    except (ValueError, KeyError, TypeError, AttributeError):  # it is no notebook
+    except (ValueError, KeyError, TypeError, AttributeError):  # it is not a notebook
         return set()

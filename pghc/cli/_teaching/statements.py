@@ -60,7 +60,7 @@ def needed_for(check: str, statements: Sequence[Statement]) -> set[Statement]:
 def select_for(check: str, statements: Sequence[Statement], lessons_code: Collection[str]) -> list[Statement]:
     """The statements to run before the check.
 
-    Those that the student has written run in any case, unless they use the lab. They may write a file, for example.
+    The student's own statements run in any case, unless they use the lab. They may write a file, for example.
     """
     needed = needed_for(check, statements)
     selected = []

@@ -74,7 +74,7 @@ class _Submission:
         for index, cell in enumerate(self._cells):
             if is_check(cell):
                 name = _marks(cell)["grade_id"]
-                ending = self._best_ending(name, cell.source, statements, models)
+                ending = self._best_ending(name, cell.source, self._helpers_below(index) + statements, models)
                 outputs[index] = ending.outputs
                 if ending.kind != "success":
                     statements += self._lesson.model[name]
@@ -86,6 +86,14 @@ class _Submission:
                 outputs.setdefault(statement.cell, failure.outputs)
         return outputs
 
+    def _helpers_below(self, check_index: int) -> list[Statement]:
+        """The student's definitions in cells below the check, because a student may run the cells in any order."""
+        helpers = []
+        for index, cell in enumerate(self._cells):
+            if index > check_index and cell.cell_type == "code" and not is_check(cell):
+                helpers += [each for each in statements_of(cell.source, index) if each.is_cheap]
+        return [each for each in helpers if each.code not in self._lesson.code]
+
     def _best_ending(self, name: str, check: str, statements: list[Statement], models: set[Statement]) -> Ending:
         """Try the student's own code. If it fails and builds on a failed answer, try it on that answer's model."""
         present = {statement.code for statement in statements if statement not in models}
@@ -94,7 +102,9 @@ class _Submission:
         ending = self._confirmed_ending(name, check, own)
         needed = needed_for(check, deleted + statements)
         if ending.kind != "success" and any(not statement.is_import for statement in needed & models):
-            return self._confirmed_ending(name, check, deleted + statements)
+            with_models = self._confirmed_ending(name, check, deleted + statements)
+            if with_models.kind == "success":  # a failure could quote the model solution in the feedback
+                return with_models
         return ending
 
     def _confirmed_ending(self, name: str, check: str, statements: list[Statement]) -> Ending:

@@ -38,7 +38,7 @@ class Output(io.TextIOBase):
         if self.closed:  # the reader's code has kept this stream after its check
             return sys.stdout.write(text)
         if is_debugging():
-            self._screen.write(self.text())  # what this case printed before its breakpoint
+            self._screen.write(self.text())  # this case's output before its breakpoint
             self._pieces, self.was_used = [], False
             return self._screen.write(text)
         self.was_used = True

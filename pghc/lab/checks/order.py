@@ -124,7 +124,7 @@ def _never_arrives(db: Database, region: str, answer: Wait) -> float:
     if isinstance(waiting.exception(), TimeoutError):
         if (waited := time.monotonic() - began) < 0.8 * TIMEOUT_SECONDS:
             raise Wrong(f"{what}. You gave up after only {waited:.1f} s.")
-        return min(waited, TIMEOUT_SECONDS + SLACK_SECONDS)  # any more was spent at a breakpoint
+        return min(waited, TIMEOUT_SECONDS + SLACK_SECONDS)  # a longer wait included a breakpoint
     if waiting.exception():
         raise Wrong(f"{what}. You {_ending(waiting)}. Raise TimeoutError.") from waiting.exception()
     db[region].execute(_INSERT, Row(4, region, link(4, region, waiting.result() or ROOT)))
