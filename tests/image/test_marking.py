@@ -37,7 +37,7 @@ def test_a_submission_sees_no_course_and_no_network_and_a_damaged_one_is_marked_
     marked = course / f"autograded/ann/{LESSON}/{LESSON}.ipynb"
     marked_at = marked.stat().st_mtime
     hand_in(course, LESSON, "bo", readers=RIGHT)
-    assert "2 of 2 students is marked" in make("mark", *teacher)
+    assert "2 of 2 collected submissions is marked" in make("mark", *teacher)
     assert exported_points(course, LESSON) == {"ann": 1, "bo": 1}
     assert marked.stat().st_mtime == marked_at
     assert "pghc-marking" not in docker("ps", "--all")

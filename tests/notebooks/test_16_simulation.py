@@ -56,7 +56,7 @@ def test_the_model_solution_is_green(lesson: Lesson, name: str) -> None:
     ("name", "part", "instead", "reason"),
     [
         ("invariant", " and leader.term >= other.term", "", "Your invariant is false"),
-        ("quorum", "len(self.voters) >= self.quorum()", "True", "The invariant “committed entries agree” is broken"),
+        ("quorum", "len(self.voters) >= self.quorum()", "True", "A server leads without a quorum's votes"),
         ("read", " and self.reads[0][0] <= self.commit", "", "Real-time order is broken"),
     ],
     ids=["invariant", "quorum", "read"],

@@ -45,15 +45,22 @@ def files_of_assignment(lesson: Path, solutions: Path) -> dict[str, bytes]:
 
 
 def _mentioned_files(lesson: Path, text: str) -> dict[str, bytes]:
+    """The files beside the lesson that its text imports or names, and those that these modules need in turn."""
+    others = {file for file in lesson.parent.iterdir() if file.is_file() and file.suffix != ".ipynb"}
     files = {}
-    for file in lesson.parent.iterdir():
-        is_imported = file.suffix == ".py" and re.search(
-            rf"^(from|import) {re.escape(file.stem)}\b", text, re.MULTILINE
-        )
-        is_linked = f"({file.name})" in text or f'"{file.name}"' in text or f"'{file.name}'" in text
-        if file.is_file() and file.suffix != ".ipynb" and (is_imported or (is_linked and file.suffix != ".py")):
+    while mentioned := {file for file in others if _mentions(text, file)}:
+        others -= mentioned
+        for file in mentioned:
             files[file.name] = file.read_bytes()
+            if file.suffix == ".py":
+                text += "\n" + files[file.name].decode("utf-8-sig", errors="replace")
     return files
+
+
+def _mentions(text: str, file: Path) -> bool:
+    if file.suffix == ".py":
+        return bool(re.search(rf"^ *(from |import ([\w. ]+, *)*){re.escape(file.stem)}\b", text, re.MULTILINE))
+    return any(form in text for form in (f"({file.name})", f'"{file.name}"', f"'{file.name}'"))
 
 
 def _mark_exercises(notebook: NotebookNode, lesson: Path, solutions: Path) -> None:

@@ -98,7 +98,7 @@ def _execute(kernel: NotebookClient, code: str, seconds: int) -> Ending:
     except CellTimeoutError:
         ending = Ending("timeout", [], f"This code was stopped after {seconds} s.")
     except DeadKernelError:
-        ending = Ending("crash", [], "The kernel died in this code, perhaps because the memory was full.")
+        ending = Ending("crash", [], "The kernel died in this code. It has crashed, or has filled the memory.")
     else:
         return Ending("success", cell.outputs)
     # nbgrader takes the point for an error among the outputs. The reason says more than a traceback of the check

@@ -19,7 +19,7 @@ from pghc.errors import BadInput, PghcError
 
 #: A backstop. Marking has its own limits for each check.
 NBGRADER_SECONDS = 6 * 3600
-#: In the course, the digest of each submission as it was marked
+#: In the course, the digest of each submission and of the release, as they were marked
 MARKED = ".pghc-marked"
 
 
@@ -58,7 +58,8 @@ class Assignment:
         self._for_each("marking", students, self._mark_student)
         self._demand("export")
         marked = [student for student in students if self._is_marked(student)]
-        return f"The code of {len(marked)} of {len(students)} students is marked: {self._course / 'grades.csv'}"
+        grades = self._course / "grades.csv"
+        return f"The code of {len(marked)} of {len(students)} collected submissions is marked: {grades}"
 
     def give_back(self) -> str:
         if not self._students_in("autograded"):
@@ -72,8 +73,11 @@ class Assignment:
         for student in self._students_in("autograded"):
             if (self._folder("feedback", student) / "submission_secret.txt").exists():
                 on_hub.append(student)
+        pages = f"The feedback is in {self._course / 'feedback'}."
+        if not on_hub:
+            return pages
         returned = self._for_each("returning", on_hub, self._return_to_student)
-        return f"{returned} students can fetch their feedback on the hub. All of it is in {self._course / 'feedback'}."
+        return f"{pages} {returned} students can fetch it on the hub."
 
     def _collect(self) -> None:
         with tempfile.TemporaryDirectory() as copy:
@@ -86,7 +90,7 @@ class Assignment:
 
     def _mark_student(self, student: str) -> bool:
         record = self._course / MARKED / self._name / student
-        digest = _digest(self._folder("submitted", student))
+        digest = _digest(self._folder("submitted", student)) + _digest(self._course / "release" / self._name)
         if record.exists() and record.read_text() == digest and self._is_marked(student):
             return True
         # Without a record, nbgrader keeps the marks that its own command has given
@@ -96,7 +100,7 @@ class Assignment:
         done = self._nbgrader("autograde", self._name, f"--student={student}", f"--RunChecks.image={_image()}", *again)
         log = record.parent / f"{student}.log"
         log.write_text(done.stderr)
-        for warning in _logged("WARNING", done.stderr):
+        for warning in dict.fromkeys(_logged("WARNING", done.stderr)):
             if f"'{student}'" in warning:
                 _say(warning)
         if done.returncode:

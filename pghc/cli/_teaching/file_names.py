@@ -14,6 +14,7 @@ from typing import NamedTuple
 _MOODLE = re.compile(r"(?P<name>.+)_(?P<number>\d+)_assignsubmission_file")
 #: "leeann_LATE_1001_50001_", with the numbers of the student and of the file
 _CANVAS = re.compile(r"(?P<name>[^_]+?)(?:_LATE|_late)?_(?P<number>\d+)_\d+_")
+_OF_SYSTEMS = (".", "__MACOSX", "__pycache__", "Thumbs.db", "desktop.ini")
 
 
 class HandedIn(NamedTuple):
@@ -35,9 +36,9 @@ def sort_download(folder: Path, release: Path) -> SortedDownload:
     problems = []
     for path in sorted(folder.rglob("*")):
         relative = path.relative_to(folder)
-        if not path.is_file() or any(part.startswith((".", "__MACOSX", "__pycache__")) for part in relative.parts):
+        if not path.is_file() or any(part.startswith(_OF_SYSTEMS) for part in relative.parts):
             continue
-        file = _released_name(path, released)
+        file = _released_name(path, released) or _own_module(path, folder)
         student = _student_of(relative, file) if file else None
         if not file:
             problems.append(f"{relative} is not a file of {release.name}. Remove it, or give it the name of one.")
@@ -62,6 +63,21 @@ def _released_name(path: Path, released: Mapping[str, set[str]]) -> str | None:
     for name in sorted(released, key=len, reverse=True):
         stem, suffix = re.escape(Path(name).stem), re.escape(Path(name).suffix)
         if re.search(rf"(^|_){stem}([\W_].*)?{suffix}([\W_].*)?$", path.name, re.IGNORECASE):
+            return name
+    return None
+
+
+def _own_module(path: Path, folder: Path) -> str | None:
+    """The name of a student's own Python file, if another file of that student imports or runs it."""
+    if path.suffix != ".py":
+        return None
+    prefix = _MOODLE.match(path.name) or _CANVAS.match(path.name)
+    name = path.name[prefix.end() :].lstrip("_") if prefix else path.name
+    student = _student_of(path.relative_to(folder), name)
+    use = re.compile(rf"(import|from|%run) [\w, -]*\b{re.escape(Path(name).stem)}\b".encode())
+    for other in path.parent.iterdir():
+        is_theirs = other != path and other.is_file() and _student_of(other.relative_to(folder), name) == student
+        if student and is_theirs and use.search(other.read_bytes()):
             return name
     return None
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from IPython.core.inputtransformer2 import TransformerManager
 
 #: A statement that uses one of these is an experiment, unless the check needs a name that it defines.
-_OF_EXPERIMENTS = frozenset({"lab", "Lab", "checks"})
+_OF_EXPERIMENTS = frozenset({"lab", "Lab", "checks", "explore", "predict"})
 _DEFINITIONS = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDef)
 
 
@@ -29,6 +29,11 @@ class Statement:
     uses: frozenset[str] = frozenset()  # also within its functions
     is_import: bool = False
     is_cheap: bool = False  # it only defines a name
+
+    @property
+    def is_helper(self) -> bool:
+        """Whether it defines a name without using the lab."""
+        return bool(self.defines) and not self.uses & _OF_EXPERIMENTS
 
 
 def statements_of(source: str, cell: int | None = None) -> list[Statement]:
@@ -58,15 +63,20 @@ def needed_for(check: str, statements: Sequence[Statement]) -> set[Statement]:
 
 
 def select_for(check: str, statements: Sequence[Statement], lessons_code: Collection[str]) -> list[Statement]:
-    """The statements to run before the check.
+    """The statements to run before the check: all that it needs, and all others that are not experiments.
 
-    The student's own statements run in any case, unless they use the lab. They may write a file, for example.
+    The others run because a dependency can be hidden, for example by a magic such as ``%%time``.
     """
     needed = needed_for(check, statements)
+    # The lesson's own experiments also reach the lab through its functions, or through a shell command
+    of_lessons_experiments = {*_OF_EXPERIMENTS, "get_ipython"}
+    for statement in statements:
+        if statement.uses & of_lessons_experiments:
+            of_lessons_experiments |= statement.defines
     selected = []
     for statement in statements:
-        is_students = statement.code not in lessons_code and not statement.uses & _OF_EXPERIMENTS
-        if statement in needed or statement.is_cheap or is_students:
+        of_experiments = of_lessons_experiments if statement.code in lessons_code else _OF_EXPERIMENTS
+        if statement in needed or statement.is_cheap or not statement.uses & of_experiments:
             selected.append(statement)
     return selected
 

@@ -91,7 +91,7 @@ class _Submission:
         helpers = []
         for index, cell in enumerate(self._cells):
             if index > check_index and cell.cell_type == "code" and not is_check(cell):
-                helpers += [each for each in statements_of(cell.source, index) if each.is_cheap]
+                helpers += [each for each in statements_of(cell.source, index) if each.is_helper]
         return [each for each in helpers if each.code not in self._lesson.code]
 
     def _best_ending(self, name: str, check: str, statements: list[Statement], models: set[Statement]) -> Ending:

@@ -104,6 +104,13 @@ def test_a_download_is_recognized_as_it_comes(tmp_path, name, student, file):
     assert found == ({tmp_path / name: (student, file)}, [])
 
 
+def test_a_students_own_module_is_collected_if_their_code_imports_it(tmp_path):
+    files = {"ann_1_2_raft.py": b"import json, my_log", "ann_1_3_my_log.py": b"", "bo_4_5_my_log.py": b""}
+    found = download(tmp_path, files)
+    assert list(found.recognized.values()) == [("ann_1", "raft.py"), ("ann_1", "my_log.py")]
+    assert [problem.split()[0] for problem in found.problems] == ["bo_4_5_my_log.py"]
+
+
 def test_a_stray_file_another_lesson_and_a_student_with_two_candidates_are_named(tmp_path):
     other_lesson = (NOTEBOOKS / "1-core/02-chain.ipynb").read_bytes()
     files = {"raft.py": b"", "cy_project-raft.ipynb": other_lesson, "ann_raft.py": b"1", "ann_raft (1).py": b"2"}
@@ -126,9 +133,9 @@ def test_a_submission_belongs_to_the_owner_of_its_folder_and_no_link_is_followed
 
 
 def test_a_check_gets_what_it_depends_on_and_the_students_own_statements_but_no_experiment():
-    needed = statements_of("import time\nlab = Lab.attach()\nNAMES = list('ab')\nNAMES.append('c')")
+    needed = statements_of("import time\nlab = Lab.attach()\nNAMES = list('ab')\nfill(NAMES)\ndef slow(_): lab.run()")
     experiments = statements_of(
-        "lab.reset()\nwith lab.database() as db: time.sleep(9)\nrun = slow(NAMES)\ntime.sleep(9)"
+        "lab.reset()\nwith lab.database() as db: time.sleep(9)\nrun = slow(NAMES)\nprint(run)\n!kubectl get pods"
     )
     students = statements_of(
         "%load_ext autoreload\n@cache\ndef answer(db):\n    run = time.time()\n    return run, NAMES"

@@ -45,7 +45,7 @@ class Examiner:
         has_sent = any(receiver != CLIENT for receiver, _ in call.sent)
         broken_invariant = self._invariant(call, state, has_sent=has_sent)
         details = {
-            "A leader is not elected": self._election(call, old, new),
+            "A server leads without a quorum's votes": self._election(call, old, new),
             "A timer is not restarted": self._same_alarm(call, server),
         }
         self._has_positions = state.has_positions
