@@ -141,3 +141,8 @@ def test_lesson_16_does_not_demand_the_fast_clock_which_only_the_project_announc
     server = server_with({"        if granted:\n": "        self.reset_election_timeout()\n        if granted:\n"})
     seed = int(re.search(r"seed=(\d+)", checks.raft_project(server, "restarts").text)[1])
     assert checks.raft_simulation(server, strict=True, seed=seed)
+
+
+def test_a_message_with_a_number_is_an_answer_whatever_its_kind():
+    result = checks.raft_project(server_with({'"number", request=': '"done", request='}), "replication", runs=3)
+    assert result, result

@@ -147,3 +147,10 @@ def test_a_commit_that_begins_elsewhere_and_a_snapshot_beside_the_whole_log_are_
 
     result = checks.raft_simulation(Keeping, strict=True, runs=10)
     assert result.text.endswith("logs match, committed entries agree.")
+
+
+def test_a_followers_snapshot_stands_for_the_committed_entries_and_not_for_its_uncommitted_ones():
+    servers = Watching(Layout(is_readable=True))
+    committed = servers.read("A", SimpleNamespace(term=2, log=[(2, "tea")], commit=1)).log
+    servers.read("B", SimpleNamespace(term=1, log=[(1, "milk")], commit=0))
+    assert servers.read("B", SimpleNamespace(term=2, log=[], commit=1, snapshot_index=1)).log == committed

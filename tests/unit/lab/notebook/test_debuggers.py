@@ -92,3 +92,7 @@ def test_post_mortem_reaches_the_exception_of_a_red_answer(run, check):
     run("sys.last_value = sys.last_exc = None")
     assert "run %debug in a new cell" in run(check)
     assert "1234321" in run("%debug", "p secret * secret", "q")
+
+
+def test_a_check_puts_the_breakpoint_hook_back(run):
+    run("hook = sys.breakpointhook; in_main_thread(answer); assert sys.breakpointhook is hook")
