@@ -66,7 +66,9 @@ class Attempts:
             for statement in statements:
                 same_line = "#\n" * (statement.line - 1)  # so that an error names its line in the cell
                 ending = _execute(kernel, same_line + statement.code, round(_SHARE_OF_A_STATEMENT * self._seconds) or 1)
-                if ending.kind != "success":
+                if ending.kind == "success":  # it may have failed as a helper of an earlier check
+                    self.failures.pop(statement, None)
+                else:
                     self.failures[statement] = ending
                 if self._is_fatal(statement):
                     if needs_cluster([statement]):

@@ -7,6 +7,7 @@ import pytest
 
 from pghc.cli import copies
 from pghc.cli._teaching.assignments import files_of_assignment
+from pghc.cli._teaching.attempts import Attempts
 from pghc.cli._teaching.course import update_assignments
 from pghc.cli._teaching.exchange import copy_submissions
 from pghc.cli._teaching.file_names import sort_download
@@ -142,3 +143,10 @@ def test_a_check_gets_what_it_depends_on_and_the_students_own_statements_but_no_
     )
     lessons_code = {statement.code for statement in needed + experiments}
     assert select_for("checks.it(lab, answer)", needed + experiments + students, lessons_code) == needed + students
+
+
+def test_a_statement_that_has_only_run_too_early_leaves_no_error_in_the_feedback(tmp_path):
+    base, answer = statements_of("class Server: pass\nclass Mine(Server): pass")
+    attempts = Attempts(tmp_path, 300)
+    assert attempts.run([answer, base, answer], "Mine()").kind == "success"
+    assert attempts.failures == {}
