@@ -45,7 +45,7 @@ def files_of_assignment(lesson: Path, solutions: Path) -> dict[str, bytes]:
 
 
 def _mentioned_files(lesson: Path, text: str) -> dict[str, bytes]:
-    """The files beside the lesson that its text imports or names, and those that these modules need in turn."""
+    """The files that the lesson imports or names. Each imported module adds the files that it needs."""
     others = {file for file in lesson.parent.iterdir() if file.is_file() and file.suffix != ".ipynb"}
     files = {}
     while mentioned := {file for file in others if _mentions(text, file)}:

@@ -58,7 +58,8 @@ def _run_job(image: str, job: _Job, seconds: float) -> _JobResult:
     command += ["python", "-m", __name__]
     pipe = subprocess.PIPE
     with tempfile.TemporaryFile() as log, subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=log) as docker:
-        assert docker.stdin and docker.stdout  # noqa: PT018 (for mypy)
+        assert docker.stdin
+        assert docker.stdout
         watchdog = threading.Timer(seconds, docker.kill)
         watchdog.start()
         try:

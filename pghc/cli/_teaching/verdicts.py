@@ -100,8 +100,10 @@ class _Submission:
         deleted = [each for each in self._lesson.given[name] if each.is_import or each.code not in present]
         own = deleted + [statement for statement in statements if statement not in models]
         ending = self._confirmed_ending(name, check, own)
+        if ending.kind == "success":
+            return ending
         needed = needed_for(check, deleted + statements)
-        if ending.kind != "success" and any(not statement.is_import for statement in needed & models):
+        if any(not statement.is_import for statement in needed & models):
             with_models = self._confirmed_ending(name, check, deleted + statements)
             if with_models.kind == "success":  # a failure could quote the model solution in the feedback
                 return with_models

@@ -33,8 +33,6 @@ OVERTAKING_SECONDS = 2.0
 MOST_CALLS_OF_DELIVER = 80
 #: Within these calls, a deliverer has listed the log.
 FIRST_CALLS_OF_DELIVER = 5
-#: Within these calls, a deliverer has listed the log.
-FIRST_CALLS_OF_DELIVER = 5
 
 
 @checker
