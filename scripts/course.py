@@ -5,6 +5,7 @@ Each lesson becomes an assignment, and so do the project in scripts/project and 
 
 from __future__ import annotations
 
+import json
 import sys
 from pathlib import Path
 
@@ -15,6 +16,8 @@ from pghc.errors import BadInput
 ROOT = Path(__file__).resolve().parent.parent
 LESSONS = ROOT / "notebooks"
 PROJECT = ROOT / "scripts/project"
+#: By digest, the files in the courses of the versions up to 0.4.0. Later versions keep a record in the course.
+RELEASED = ROOT / "scripts/released-assignments.json"
 
 
 def read_assignments(own_folders: list[Path]) -> dict[str, dict[str, bytes]]:
@@ -45,7 +48,8 @@ def main() -> int:
         sys.stderr.write(f"{error}\nThe course was not changed.\n")
         return 2
     course.mkdir(parents=True, exist_ok=True)
-    for message in [*update_configuration(course), *update_assignments(course, assignments)]:
+    released = json.loads(RELEASED.read_text())
+    for message in [*update_configuration(course), *update_assignments(course, assignments, released)]:
         sys.stdout.write(f"{message}\n")
     return 0
 

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
 #: By assignment and file, the digest of the version that was put there last.
 RECORD = ".pghc-course.json"
+#: By assignment and student, the digest of what was marked. The file is empty until marking has succeeded.
+MARKED = ".pghc-marked"
 CONFIGURATION = """\
 c = get_config()
 c.CourseDirectory.course_id = "pghc"
@@ -63,16 +65,23 @@ def update_configuration(course: Path) -> Iterator[str]:
         yield f"You have changed {file}, so it was kept. Add these lines to it:\n\n{lacking}"
 
 
-def update_assignments(course: Path, assignments: Mapping[str, Mapping[str, bytes]]) -> Iterator[str]:
-    """Put the files of each assignment into ``source``, and give a message about each one that is not up to date."""
+def update_assignments(
+    course: Path, assignments: Mapping[str, Mapping[str, bytes]], unrecorded: Collection[str] = ()
+) -> Iterator[str]:
+    """Put the files of each assignment into ``source``, and give a message about each one that is not up to date.
+
+    ``unrecorded`` has the digests of the files that earlier versions wrote without a record.
+    """
     record: dict[str, dict[str, str]] = {}
-    with suppress(FileNotFoundError, ValueError):  # without a record, every file counts as changed
+    with suppress(FileNotFoundError, ValueError):
         record = json.loads((course / RECORD).read_text())
     made = updated = 0
     for name, files in assignments.items():
         folder = course / "source" / name
         new = {file: _digest(file, content) for file, content in files.items()}
         now = {file: _digest(file, (folder / file).read_bytes()) for file in files if (folder / file).exists()}
+        if all(digest in unrecorded for digest in now.values()):
+            record[name] = now
         if now and now != new and (reason := _reason_to_keep(course, name, now, record.get(name))):
             yield f"{name} differs from its lesson, and was kept. {reason}"
             continue

@@ -233,6 +233,8 @@ def test_a_course_of_c38fe18_keeps_its_marks_and_marks_further_students(course, 
 
     assert mark(old, "ann") == {"ann": 1}
     assert mark(ROOT, "bo") == {"ann": 1, "bo": 1}
+    untouched, today = read(course / "source/13-price/13-price.ipynb"), read(ROOT / "notebooks/2-deeper/13-price.ipynb")
+    assert exercises(untouched).keys() == exercises(today).keys()
 
 
 def test_a_released_configuration_gets_the_new_lines_and_a_changed_one_is_kept(course):
