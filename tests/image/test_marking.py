@@ -41,3 +41,26 @@ def test_a_submission_sees_no_course_and_no_network_and_a_damaged_one_is_marked_
     assert exported_points(course, LESSON) == {"ann": 1, "bo": 1}
     assert marked.stat().st_mtime == marked_at
     assert "pghc-marking" not in docker("ps", "--all")
+
+
+@pytest.mark.exhaustive("it starts two more containers")
+def test_a_submission_that_is_not_marked_has_no_row_and_unmarked_written_answers_are_named(image, tmp_path):
+    course = tmp_path / "course"
+    teacher = course, LESSON, os.environ | {"PGHC_IMAGE": image, "XDG_STATE_HOME": str(tmp_path)}
+    archive = course / f"downloaded/{LESSON}/archive"
+    make("course", *teacher)
+    make("release", *teacher)
+    for student in ("ann", "bo"):
+        hand_in(course, LESSON, student, readers=RIGHT)
+    anns = archive / f"ann_{LESSON}.ipynb"
+    anns.write_text(anns.read_text().replace("YOUR ANSWER HERE", "One server."))
+    assert "the written answers of ann in" in make("mark", *teacher)
+
+    nbgrader = ROOT / ".venv-course/bin/nbgrader"
+    subprocess.run([nbgrader, "db", "student", "add", "cy"], cwd=course, timeout=120, check=True)
+    hand_in(course, LESSON, "cy")
+    (archive / f"cy_{LESSON} (1).ipynb").write_text(anns.read_text())
+    (archive / f"bo_{LESSON}.ipynb").write_text('{"cells": [')
+    assert "cy was not collected" in make("mark", *teacher, succeeds=False)
+    assert exported_points(course, LESSON) == {"ann": 1}
+    assert "the written answers of ann in" in make("return", *teacher, succeeds=False)

@@ -14,13 +14,12 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from hashlib import sha256
 from pathlib import Path
 
+from pghc.cli._teaching.course import MARKED
 from pghc.cli._teaching.exchange import copy_submissions, exchange_of_hub
 from pghc.errors import BadInput, PghcError
 
 #: A backstop. Marking has its own limits for each check.
 NBGRADER_SECONDS = 6 * 3600
-#: In the course, the digest of each submission and of the release, as they were marked
-MARKED = ".pghc-marked"
 
 
 class Assignment:
@@ -56,7 +55,7 @@ class Assignment:
         self._collect()
         students = self._students_in("submitted")
         self._for_each("marking", students, self._mark_student)
-        self._demand("export")
+        self._export()
         marked = [student for student in students if self._is_marked(student)]
         grades = self._course / "grades.csv"
         return f"The code of {len(marked)} of {len(students)} collected submissions is marked: {grades}"
@@ -68,7 +67,7 @@ class Assignment:
             if not self._is_marked(student):
                 self.problems.append(f"{student} is not marked, and got no new feedback. Run `make mark` again.")
         self._demand("generate_feedback", self._name, "--force")
-        self._demand("export")
+        self._export()
         on_hub = []
         for student in self._students_in("autograded"):
             if (self._folder("feedback", student) / "submission_secret.txt").exists():
@@ -87,6 +86,12 @@ class Assignment:
             )
         if (self._course / "downloaded" / self._name / "archive").is_dir():
             self.problems += _logged("ERROR", self._demand("zip_collect", self._name, "--force"))
+
+    def _export(self) -> None:
+        # A missing submission may be one that could not be collected, so it gets no row
+        for warning in _logged("WARNING", self._demand("export", "--ExportMarked.zero_if_missing=False")):
+            if warning.startswith(f"{self._name}: "):
+                _say(warning)
 
     def _mark_student(self, student: str) -> bool:
         record = self._course / MARKED / self._name / student

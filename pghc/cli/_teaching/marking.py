@@ -7,17 +7,22 @@ from pathlib import Path
 from typing import Any
 
 from nbformat import NotebookNode
+from nbgrader.api import Gradebook, SubmittedAssignment
 from nbgrader.plugins import CsvExportPlugin
 from nbgrader.preprocessors import Execute
-from traitlets import Unicode
+from traitlets import Bool, Unicode
 
 from pghc.cli._grading import teachers_notebook
 from pghc.cli._teaching.attempts import NotMarked
 from pghc.cli._teaching.container import run_checks_in
+from pghc.cli._teaching.course import MARKED
 from pghc.cli._teaching.verdicts import is_check, run_checks
 
 #: In place of a timeout that the teacher has turned off
 _LONGEST_CHECK_SECONDS = 3600
+_AWAIT_TEACHER = (
+    "%s: mark the written answers of %s in Formgrader. Until then, they count as 0 or keep an earlier mark."
+)
 
 
 class RunChecks(Execute):  # type: ignore[misc]  # nbgrader has no types
@@ -53,23 +58,40 @@ def _is_lesson(notebook: NotebookNode) -> bool:
 
 
 class ExportMarked(CsvExportPlugin):  # type: ignore[misc]  # nbgrader has no types
-    """Leaves out each submission that is not marked. nbgrader would export it with 0 points."""
+    """Leaves out each submission that is not marked. nbgrader would export it with 0 points, or with an old mark."""
 
-    def export(self, gradebook: object) -> None:
+    zero_if_missing = Bool(True, help="Give 0 points to a student without a collected submission.").tag(config=True)
+
+    def export(self, gradebook: Gradebook) -> None:
         super().export(gradebook)
         file = Path(self.to or "grades.csv")
         heading, *lines = file.read_text().splitlines(keepends=True)
         kept = []
         for line in lines:
             [row] = csv.DictReader([heading, line])
-            if self._is_unmarked(row["student_id"], row["assignment"]) and row["raw_score"] == "0.0":
+            if self._is_unmarked(row["student_id"], row["assignment"], float(row["raw_score"])):
                 self.log.warning("%s is not marked for %s, and was left out.", row["student_id"], row["assignment"])
             else:
                 kept.append(line)
         file.write_text("".join([heading, *kept]))
+        for assignment in gradebook.assignments:
+            if waiting := sorted(each.student_id for each in assignment.submissions if _awaits_teacher(each)):
+                self.log.warning(_AWAIT_TEACHER, assignment.name, ", ".join(waiting))
 
-    def _is_unmarked(self, student: str, assignment: str) -> bool:
+    def _is_unmarked(self, student: str, assignment: str, points: float) -> bool:
         course = self.parent.coursedir
-        submitted = Path(course.format_path(course.submitted_directory, student, assignment))
-        marked = Path(course.format_path(course.autograded_directory, student, assignment))
-        return submitted.exists() and not marked.exists()
+        if Path(course.format_path(course.autograded_directory, student, assignment)).exists():
+            return False
+        record = Path(course.root, MARKED, assignment, student)
+        if record.exists():
+            return not record.read_text()
+        is_submitted = Path(course.format_path(course.submitted_directory, student, assignment)).exists()
+        return points == 0 and (is_submitted or not self.zero_if_missing)
+
+
+def _awaits_teacher(submission: SubmittedAssignment) -> bool:
+    """Whether its code is marked, but a manual mark is missing or is older than the submission."""
+    for notebook in submission.notebooks:
+        if notebook.needs_manual_grade and any(grade.auto_score is not None for grade in notebook.grades):
+            return True
+    return False

@@ -74,7 +74,13 @@ class _Submission:
         for index, cell in enumerate(self._cells):
             if is_check(cell):
                 name = _marks(cell)["grade_id"]
-                ending = self._best_ending(name, cell.source, self._helpers_below(index) + statements, models)
+                below = self._helpers_below(index)
+                ending = self._best_ending(name, cell.source, below + statements, models)
+                if ending.kind != "success" and (corrections := self._corrections(name, below)):
+                    corrected = self._best_ending(name, cell.source, below + statements + corrections, models)
+                    if corrected.kind == "success":
+                        ending = corrected
+                        statements += corrections
                 outputs[index] = ending.outputs
                 if ending.kind != "success":
                     statements += self._lesson.model[name]
@@ -93,6 +99,15 @@ class _Submission:
             if index > check_index and cell.cell_type == "code" and not is_check(cell):
                 helpers += [each for each in statements_of(cell.source, index) if each.is_helper]
         return [each for each in helpers if each.code not in self._lesson.code]
+
+    def _corrections(self, name: str, below: list[Statement]) -> list[Statement]:
+        """The statements below the check that define its answer again, outside the cells of later exercises."""
+        of_answer: set[str] = set()
+        for statement in self._lesson.model[name]:
+            if not statement.is_import:
+                of_answer |= statement.defines
+        exercises = {index for index, cell in enumerate(self._cells) if _is_answer(cell)}
+        return [each for each in below if each.defines & of_answer and each.cell not in exercises]
 
     def _best_ending(self, name: str, check: str, statements: list[Statement], models: set[Statement]) -> Ending:
         """Try the student's own code. If it fails and builds on a failed answer, try it on that answer's model."""

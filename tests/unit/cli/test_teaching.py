@@ -1,6 +1,7 @@
 """The course, the downloads and the exchange, without nbgrader."""
 
 import shutil
+from hashlib import sha256
 
 import nbformat
 import pytest
@@ -8,12 +9,14 @@ import pytest
 from pghc.cli import copies
 from pghc.cli._teaching.assignments import files_of_assignment
 from pghc.cli._teaching.attempts import Attempts
-from pghc.cli._teaching.course import update_assignments
+from pghc.cli._teaching.course import RECORD, update_assignments
 from pghc.cli._teaching.exchange import copy_submissions
 from pghc.cli._teaching.file_names import sort_download
 from pghc.cli._teaching.statements import select_for, statements_of
+from pghc.cli._teaching.verdicts import run_checks
 from pghc.errors import BadInput
 from tests.helpers import ROOT
+from tests.helpers.submissions import with_answers
 
 NOTEBOOKS = ROOT / "notebooks"
 PROJECT = ROOT / "scripts/project"
@@ -78,6 +81,14 @@ def test_an_untouched_assignment_is_updated_and_a_changed_or_released_one_is_nam
     said = list(update_assignments(tmp_path, {name: {"a.py": b"new"} for name in names}))
     assert [(tmp_path / "source" / name / "a.py").read_text() for name in names] == ["new", "mine", "old"]
     assert [sentence.split()[0] for sentence in said] == ["changed", "released", "Made"]
+
+
+def test_an_assignment_without_a_record_is_updated_only_if_a_released_version_wrote_it(tmp_path):
+    list(update_assignments(tmp_path, {"untouched": {"a.py": b"old"}, "changed": {"a.py": b"mine"}}))
+    (tmp_path / RECORD).unlink()
+    new = {"untouched": {"a.py": b"new"}, "changed": {"a.py": b"new"}}
+    list(update_assignments(tmp_path, new, [sha256(b"old").hexdigest()]))
+    assert [(tmp_path / "source" / name / "a.py").read_text() for name in new] == ["new", "mine"]
 
 
 def download(folder, files):
@@ -150,3 +161,11 @@ def test_a_statement_that_has_only_run_too_early_leaves_no_error_in_the_feedback
     attempts = Attempts(tmp_path, 300)
     assert attempts.run([answer, base, answer], "Mine()").kind == "success"
     assert attempts.failures == {}
+
+
+def test_an_answer_that_is_corrected_below_its_check_gets_its_point(lesson):
+    lesson.write_bytes(assignment_of(lesson)[lesson.name])
+    submission = with_answers(lesson, readers="def readers(servers, writers): return 1")
+    submission.cells[5:] = [nbformat.v4.new_code_cell((lesson.parent / "solutions/19-readers.py").read_text())]
+    [[shown]] = run_checks(submission, nbformat.read(lesson, 4), lesson.parent, 300).values()
+    assert shown.output_type == "display_data"
