@@ -9,7 +9,7 @@ from functools import partial
 
 from benchmarks.oracle.comparison import compare, judge_plan, judge_quotas, started
 from benchmarks.oracle.forms import FORMS
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 
 
 def main() -> int:
@@ -35,7 +35,7 @@ def main() -> int:
     return 1 if total["wrong"] else 0
 
 
-def _counted(regions: Regions, form: str, seed: int) -> Counter[str]:
+def _counted(regions: ReplicatedRegions, form: str, seed: int) -> Counter[str]:
     counts: Counter[str] = Counter()
     for pair in compare(regions, form, seed):
         counts.update(

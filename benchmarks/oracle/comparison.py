@@ -12,7 +12,7 @@ from benchmarks.oracle.forms import FORMS, PLAIN, SCHEMA, InPython
 from pghc.explore import Result, _exploration
 from pghc.explore._exploration import Exploration
 from pghc.explore._input import config, sources
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 
 
 class Compared(NamedTuple):
@@ -30,13 +30,13 @@ class Compared(NamedTuple):
         return self.said != "unknown" and (self.said == "safe") != (self.truth == "safe")
 
 
-def started() -> AbstractContextManager[Regions]:
+def started() -> AbstractContextManager[ReplicatedRegions]:
     return _exploration.started(
         sources.read([SCHEMA, {"any": "select"}]).schema, 120, lambda _: None, for_operations=True
     )
 
 
-def compare(regions: Regions, form: str, seed: int, count: int = 5) -> Iterator[Compared]:
+def compare(regions: ReplicatedRegions, form: str, seed: int, count: int = 5) -> Iterator[Compared]:
     """Two different operations come twice: among all pairs, and ``together``, which skips nothing."""
     program = model.generate(seed, count)
     result = _explored(regions, form, program, together=False)
@@ -48,7 +48,7 @@ def compare(regions: Regions, form: str, seed: int, count: int = 5) -> Iterator[
             yield Compared(form, seed, (one, other), truth, case.plain)
 
 
-def judge_plan(regions: Regions, form: str, seed: int) -> Iterator[str]:
+def judge_plan(regions: ReplicatedRegions, form: str, seed: int) -> Iterator[str]:
     """For each pair that is unsafe within six steps, what `explore` has made of it."""
     program = model.generate(seed)
     states = model.states_within(program, 6)
@@ -58,7 +58,7 @@ def judge_plan(regions: Regions, form: str, seed: int) -> Iterator[str]:
             yield _fate(result, (one, other), is_later=model.finding(program[one], program[other]) == "safe")
 
 
-def judge_quotas(regions: Regions, seed: int) -> Iterator[str]:
+def judge_quotas(regions: ReplicatedRegions, seed: int) -> Iterator[str]:
     """Like `judge_plan`, for a program of limits in SQL."""
     program = quotas.generate(seed)
     given = sources.read([{str(kind): quotas.sql_of(program, kind) for kind in range(len(program))}])
@@ -77,11 +77,11 @@ def _fate(result: Result, unsafe: tuple[int, int], *, is_later: bool) -> str:
 
 
 def _explored(
-    regions: Regions, name: str, program: Sequence[model.Operation], *, together: bool, repeats: int = 0
+    regions: ReplicatedRegions, name: str, program: Sequence[model.Operation], *, together: bool, repeats: int = 0
 ) -> Result:
     form = FORMS[name]
     bodies = {str(number): form.body(operation) for number, operation in enumerate(program)}
     connects = isinstance(form, InPython) and form.connects
-    settings = config.Settings(operations=bodies if connects else {}, repeats=repeats)
+    settings = config.ExploreSettings(operations=bodies if connects else {}, repeats=repeats)
     given = sources.read([] if connects else [bodies], options=settings)
     return Exploration(given, together).run_on(regions, lambda _: None, lambda: None)

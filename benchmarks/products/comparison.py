@@ -12,11 +12,11 @@ from benchmarks.products.cases import Play, Suite
 from benchmarks.products.programs import Programs
 from pghc.explore import _exploration
 from pghc.explore._input import sources
-from pghc.explore._model.history import Run
+from pghc.explore._model.history import PlayedRun
 from pghc.explore._model.rows import FIRST_ROWS
 from pghc.explore._model.schedule import REGIONS
 from pghc.explore._postgres import server as scratch_server
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 
 #: A UUID or a time, which two servers cannot have in common.
 _NEW_VALUE = re.compile(r"[0-9a-f]{8}-[0-9a-f-]{27}|\d{4}-\d\d-\d\d \d\d:.*")
@@ -27,8 +27,8 @@ class Compared(NamedTuple):
     """``theirs`` is None if the emulation calls its own run unknown."""
 
     play: Play
-    ours: Run
-    theirs: Run | None
+    ours: PlayedRun
+    theirs: PlayedRun | None
 
     @property
     def disagrees(self) -> bool:
@@ -45,13 +45,13 @@ class Compared(NamedTuple):
 
 
 @contextmanager
-def emulated(product: str, suite: Suite) -> Iterator[Regions]:
+def emulated(product: str, suite: Suite) -> Iterator[ReplicatedRegions]:
     schema = sources.read([suite.schema, {"nothing": "select"}]).schema
     with _exploration.started(schema, scratch_server.PATIENCE_SECONDS, lambda _: None, product) as regions:
         yield regions
 
 
-def compare(regions: Regions, programs: Programs, suite: Suite) -> Iterator[Compared]:
+def compare(regions: ReplicatedRegions, programs: Programs, suite: Suite) -> Iterator[Compared]:
     """``regions``: the suite's, from `emulated`. Raises `ClusterError`."""
     with real.started(regions.replication, programs) as mesh:
         mesh.load(suite.schema, {play.namespace for play in suite.plays})
@@ -60,7 +60,7 @@ def compare(regions: Regions, programs: Programs, suite: Suite) -> Iterator[Comp
             yield Compared(play, ours, None if ours.unmatched else mesh.play(play))
 
 
-def steps(run: Run) -> list[str]:
+def steps(run: PlayedRun) -> list[str]:
     """A line for each step, with the rows that its region has gained and lost since the start."""
     lines = []
     names: dict[str, str] = {}

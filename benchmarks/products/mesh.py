@@ -19,7 +19,7 @@ from benchmarks.products.cases import Play
 from benchmarks.products.server import USER
 from benchmarks.products.tables import Tables
 from pghc.errors import ClusterError
-from pghc.explore._model.history import Effect, Run
+from pghc.explore._model.history import Effect, PlayedRun
 from pghc.explore._model.rows import State
 from pghc.explore._model.schedule import Step
 from pghc.explore._model.transaction import Transaction
@@ -40,7 +40,7 @@ class Mesh(ABC):
 
     plugin: str
 
-    def __init__(self, server: scratch_server.Server, connections: ExitStack) -> None:
+    def __init__(self, server: scratch_server.ScratchServer, connections: ExitStack) -> None:
         self._server = server
         self._connections = connections
         self._tables: dict[str, Tables] = {}
@@ -87,7 +87,7 @@ class Mesh(ABC):
                         self.publish(db, relation.name, has_key=relation.has_key)
             db.execute("set session_replication_role = replica")
 
-    def play(self, play: Play) -> Run:
+    def play(self, play: Play) -> PlayedRun:
         """The rows after each step, up to a step that stops its link. The effects are empty."""
         schedule, tables = play.schedule, self._tables[play.namespace]
         self._turn += 1
@@ -112,7 +112,7 @@ class Mesh(ABC):
             self.skip_all(source, target)
         if stopped:
             self._wait_for_links()
-        return Run(schedule, effects, states, blocked)
+        return PlayedRun(schedule, effects, states, blocked)
 
     def _run(self, step: Step, transaction: Transaction) -> None:
         db = self.clients[step.region]

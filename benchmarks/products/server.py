@@ -29,11 +29,11 @@ _SETTINGS = {
 
 
 @contextmanager
-def started(programs: Programs, settings: Mapping[str, str], plugin: str) -> Iterator[scratch_server.Server]:
+def started(programs: Programs, settings: Mapping[str, str], plugin: str) -> Iterator[scratch_server.ScratchServer]:
     """``plugin``: the product's output plugin. Raises `ClusterError`."""
     uid = server_programs.NOBODY if os.geteuid() == 0 else None
     with scratch_server._folder(uid) as folder:
-        server = scratch_server.Server(folder, programs.folder, password="", port=5432)
+        server = scratch_server.ScratchServer(folder, programs.folder, password="", port=5432)
         with scratch_server._process(server, uid, "initdb", _INITDB, programs.variables) as initdb:
             if initdb.wait(scratch_server.PATIENCE_SECONDS) != 0:
                 raise scratch_server._failed(scratch_server._end_of_log(server))

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from psycopg import sql
 
-from pghc.explore._model.rows import Row, State, net
+from pghc.explore._model.rows import State, TableRow, net
 from pghc.explore._model.schema import Table
 from pghc.plumbing.connections import BoundedConnection
 
@@ -52,14 +52,14 @@ class Tables:
         rows.subtract(self._first)
         return net(rows.items())
 
-    def _rows(self, db: BoundedConnection) -> Counter[Row]:
-        rows: Counter[Row] = Counter()
+    def _rows(self, db: BoundedConnection) -> Counter[TableRow]:
+        rows: Counter[TableRow] = Counter()
         for relation in self.relations:
             table = Table(relation.name, tuple(relation.columns))
             # Unlike a cast, concat() writes a value as a record does
             texts = [f"case when {name} is distinct from null then concat({name}) end" for name in relation.columns]
             for values in db.execute(f"select {', '.join(texts)} from only {relation.name}".encode()):
-                rows[Row(table, values)] += 1
+                rows[TableRow(table, values)] += 1
         return rows
 
     def _undo(self, db: BoundedConnection, namespace: str) -> str:

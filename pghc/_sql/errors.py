@@ -48,7 +48,7 @@ _LIMITS = {
 }
 
 
-class Locked(ClusterError):
+class LockWaitTimeout(ClusterError):
     """A statement has waited too long for another transaction."""
 
 
@@ -79,7 +79,7 @@ def explained(output: str, server: str, statement: Statement | None) -> BadInput
         return BadInput(f"{where}: the script has given up", remedy, node=server)
     if code in _LOCKED:
         what = f"{server}: {where} waits for a lock that an open transaction holds"
-        return Locked(what, "Commit that transaction or roll it back, and try again.", node=server)
+        return LockWaitTimeout(what, "Commit that transaction or roll it back, and try again.", node=server)
     if not error and (not statement or re.search(r"connection|no answer within", output)):
         one_line = " ".join(message.split())
         return ClusterError(f"{server}: {one_line}", "See whether it runs, and try again.", node=server)

@@ -35,7 +35,7 @@ def load(
 @contextmanager
 def session(
     psql: str, conninfo: Mapping[str, Any], *, role: str, server: str, keep_roles: bool = False
-) -> Iterator[Session]:
+) -> Iterator[PsqlSession]:
     """A connection for scripts. A transaction that is open at the end of the block is rolled back.
 
     ``psql``: the program, of version 13 or later. ``conninfo``: libpq's options for a superuser and the database.
@@ -55,10 +55,10 @@ def session(
     if keep_roles:
         settings |= roles.SETTINGS
     with started(psql, conninfo, settings, STATEMENT_SECONDS + 5) as process:
-        yield Session(process, role, server, keep_roles=keep_roles)
+        yield PsqlSession(process, role, server, keep_roles=keep_roles)
 
 
-class Session:
+class PsqlSession:
     """A superuser's psql on one database. It runs the user's scripts as the database's owner."""
 
     def __init__(self, psql: Psql, role: str, server: str, *, keep_roles: bool = False) -> None:

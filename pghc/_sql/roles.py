@@ -9,7 +9,7 @@ from __future__ import annotations
 from pghc._sql.psql import attempts
 from pghc._sql.rules import NAME, NAMES, matches, names_in, replaced
 from pghc._sql.statements import Statement
-from pghc._sql.tokens import Kind, tokens
+from pghc._sql.tokens import TokenKind, tokens
 
 #: Makes the owner a member of every role that it creates, also in a DO block.
 SETTINGS = {"createrole_self_grant": "set,inherit"}
@@ -63,9 +63,9 @@ def _definition(statement: Statement, name: str, options_start: int) -> list[str
     """CREATE ROLE or ALTER ROLE as several statements, with only the role's memberships and harmless attributes."""
     steps = _creations([name])
     for token in tokens(statement.sql, options_start):
-        if token.kind is Kind.WORD and token.content in _ATTRIBUTES:
+        if token.kind is TokenKind.WORD and token.content in _ATTRIBUTES:
             steps.append(f"alter role {name} {token.content}")
-        elif token.kind is Kind.WORD and token.content == "superuser":  # it may read and write every row
+        elif token.kind is TokenKind.WORD and token.content == "superuser":  # it may read and write every row
             steps += [f"alter role {name} bypassrls", f"grant pg_read_all_data, pg_write_all_data to {name}"]
     if found := matches(rf".{{{options_start}}}.*?\bin (?:role|group) ({NAMES})", statement):
         for group in names_in(statement, found):

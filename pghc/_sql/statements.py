@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pghc._sql.tokens import ENCLOSED, Kind, Token, tokens
+from pghc._sql.tokens import ENCLOSED, Token, TokenKind, tokens
 from pghc.errors import BadInput
 
 _COMMAND = re.compile(
@@ -102,7 +102,7 @@ class _Splitter:
         for token in tokens(text, self.at, standard_strings=self.standard_strings):
             if token.start >= end:
                 break
-            if token.kind is Kind.SYMBOL:
+            if token.kind is TokenKind.SYMBOL:
                 if token.text == "\\" or (token.text == ";" and not parentheses and not blocks):
                     end = token.start
                     break
@@ -110,7 +110,7 @@ class _Splitter:
                     parentheses += 1
                 elif token.text == ")" and parentheses:
                     parentheses -= 1
-            elif token.kind is Kind.WORD and not parentheses:
+            elif token.kind is TokenKind.WORD and not parentheses:
                 # The body of BEGIN ATOMIC has semicolons, and a CASE in it has an END of its own
                 word = token.content
                 if blocks and word in ("begin", "case", "end"):
@@ -150,9 +150,9 @@ def _joined(pieces: list[str], last: str) -> str:
 
 
 def _masked(token: Token) -> str:
-    if token.kind is Kind.COMMENT:
+    if token.kind is TokenKind.COMMENT:
         return " " * len(token.text)
-    quote = '"' if token.kind is Kind.NAME else "'"
+    quote = '"' if token.kind is TokenKind.NAME else "'"
     return quote + "_" * (len(token.text) - 2) + quote
 
 

@@ -8,7 +8,7 @@ from enum import Enum
 from typing import NamedTuple
 
 
-class Kind(Enum):
+class TokenKind(Enum):
     """What a token is."""
 
     WORD = "word"  # a keyword, or a name without quotes
@@ -22,13 +22,13 @@ class Kind(Enum):
 
 
 #: The kinds whose text may hold anything.
-ENCLOSED = (Kind.STRING, Kind.NAME, Kind.BODY, Kind.COMMENT)
+ENCLOSED = (TokenKind.STRING, TokenKind.NAME, TokenKind.BODY, TokenKind.COMMENT)
 
 
 class Token(NamedTuple):
     """A piece of SQL. ``text`` is as it was written, and begins at the index ``start``."""
 
-    kind: Kind
+    kind: TokenKind
     text: str
     start: int
     #: False for a quote or a comment that is still open at the end of the text.
@@ -49,13 +49,13 @@ class Token(NamedTuple):
     @property
     def content(self) -> str:
         """What it stands for: a word in lower case, and quoted text or a comment without its marks and escapes."""
-        if self.kind is Kind.WORD:
+        if self.kind is TokenKind.WORD:
             return self.text.lower()
         opening = self.opening
         inside = self.text[len(opening) :]
-        if self.kind is Kind.BODY:
+        if self.kind is TokenKind.BODY:
             return inside.removesuffix(opening)
-        if self.kind is Kind.COMMENT:
+        if self.kind is TokenKind.COMMENT:
             return inside.removesuffix("*/") if opening == "/*" and self.is_closed else inside
         if not opening:
             return self.text
@@ -84,7 +84,7 @@ _START = re.compile(
         | [^\s\ufeff])""",
     re.VERBOSE | re.IGNORECASE,
 )
-_KINDS = {kind.value: kind for kind in Kind}
+_KINDS = {kind.value: kind for kind in TokenKind}
 _OPENING = re.compile(r"""(?:[ebxn]|u&)?['"]|\$[^$]*\$|--|/\*""", re.IGNORECASE)
 
 _REST_OF_NAME = re.compile(r'(?:[^"]++|"")*+"')
@@ -109,16 +109,16 @@ def tokens(text: str, start: int = 0, *, standard_strings: bool = True) -> Itera
         start = found.start() + len(token.text)
 
 
-def _enclosed(kind: Kind, found: re.Match[str], standard_strings: bool) -> Token:
+def _enclosed(kind: TokenKind, found: re.Match[str], standard_strings: bool) -> Token:
     """The quoted text or the comment whose opening was found."""
     text, opening = found.string, found[0]
     has_escapes = opening in ("e'", "E'") or (opening == "'" and not standard_strings)
     end: int | None = found.end()
-    if kind is Kind.STRING:
+    if kind is TokenKind.STRING:
         end = _end_of_quote(_REST_WITH_ESCAPES if has_escapes else _REST_OF_STRING, found)
-    elif kind is Kind.NAME:
+    elif kind is TokenKind.NAME:
         end = _end_of_quote(_REST_OF_NAME, found)
-    elif kind is Kind.BODY:
+    elif kind is TokenKind.BODY:
         closing = text.find(opening, found.end())
         end = None if closing < 0 else closing + len(opening)
     elif opening == "/*":

@@ -20,7 +20,7 @@ from pghc.errors import BadInput
 from pghc.explore._analysis.summary import Summary
 from pghc.explore._exploration import Exploration, caution
 from pghc.explore._model.anomaly import Finding
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._report.html import PAGE_TITLE, html_page
 from pghc.explore._report.json import as_json
 from pghc.explore._report.layout import Paragraph, plain
@@ -115,7 +115,7 @@ def _confirm_variables(exploration: Exploration) -> None:
             raise BadInput("no command has run", f"Run `unset {' '.join(variables)}`, and try again.")
 
 
-class _Status:
+class _StageProgress:
     """Shows where the run is. Each of its ``stages`` has an equal share of the bar."""
 
     def __init__(self, bar: Progress, task: TaskID, stages: int) -> None:
@@ -142,7 +142,7 @@ class _Status:
         self._done += 1
         self._bar.update(self._task, total=self._stages, completed=self._stage - 1 + self._done / (self._parts + 1))
 
-    def finds(self, trial: Trial, finding: Finding) -> None:
+    def finds(self, trial: PlayedGroup, finding: Finding) -> None:
         line = finding_line(trial, finding)
         if line not in self._printed:  # other start states often repeat it
             self._printed.add(line)
@@ -153,7 +153,7 @@ class _Status:
 def _showing_progress(stages: int) -> Iterator[Listener]:
     ended = threading.Event()
     with terminal.bar("exploring") as (bar, task):
-        status = _Status(bar, task, stages)
+        status = _StageProgress(bar, task, stages)
 
         def tell() -> None:
             while not ended.wait(PROGRESS_SECONDS):

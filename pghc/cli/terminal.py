@@ -190,7 +190,7 @@ def put_table(full: Table, console: Console | None = None) -> None:
 # Work that takes longer than two seconds
 
 
-class _Note(TextColumn):
+class _NoteColumn(TextColumn):
     def render(self, task: Any) -> Text:
         text = super().render(task)
         text.no_wrap = True  # if the column said so, rich would narrow the others
@@ -205,7 +205,7 @@ def bar(what: str) -> Iterator[tuple[Progress, Any]]:
         TextColumn("{task.description}"),
         BarColumn(bar_width=20),
         TimeElapsedColumn(),
-        _Note("{task.fields[note]}", table_column=Column(overflow="ellipsis")),
+        _NoteColumn("{task.fields[note]}", table_column=Column(overflow="ellipsis")),
     )
     with Progress(*columns, console=err, transient=True, disable=not err.is_terminal) as progress:
         yield progress, progress.add_task(what, total=None, note="")

@@ -68,10 +68,10 @@ class Wan:
     def __init__(self, topology: Topology, *, rewrite_elections: bool = True) -> None:
         self.topology = topology
         self._rewrite_elections = rewrite_elections
-        self._links = {pair: _Link(topology.delay_ms(*pair)) for pair in topology.pairs}
+        self._links = {pair: _DelayLine(topology.delay_ms(*pair)) for pair in topology.pairs}
         self._addresses: dict[tuple[str, str, str], Address] = {}
         self._servers: list[asyncio.Server] = []
-        self._connections: set[_Connection] = set()
+        self._connections: set[_ProxiedConnection] = set()
 
     async def listen(
         self, source: str, node: str, service: str, upstream: Address, *, host: str = "127.0.0.1", port: int = 0
@@ -83,7 +83,7 @@ class Wan:
         target = self.topology.node(node).region
 
         def accept() -> _End:
-            connection = _Connection(
+            connection = _ProxiedConnection(
                 self._links[source, target], self._links[target, source], upstream, self._connections
             )
             if service == "peer":
@@ -133,14 +133,14 @@ class Wan:
         for connection in list(self._connections):
             connection.abort()
 
-    def _link(self, source: str, target: str) -> _Link:
+    def _link(self, source: str, target: str) -> _DelayLine:
         pair: Pair = self.topology.region(source).name, self.topology.region(target).name
         if source == target:
             raise BadInput(f"a link joins two regions; {source} was named twice")
         return self._links[pair]
 
 
-class _Mark(Enum):
+class _LinkSignal(Enum):
     """What a link carries beside bytes."""
 
     CONNECT = "open a connection to the server"
@@ -149,17 +149,17 @@ class _Mark(Enum):
     ABORT = "the connection is broken"
 
 
-class _Link:
+class _DelayLine:
     """One direction between two regions: a delay line that all connections of the pair share."""
 
     def __init__(self, nominal_ms: float) -> None:
         self.nominal_ms = self.delay_ms = nominal_ms
         self.state: LinkState = "open"
         self._loop = asyncio.get_running_loop()
-        self._under_way: deque[tuple[float, _Pipe, bytes | _Mark]] = deque()
+        self._under_way: deque[tuple[float, _Pipe, bytes | _LinkSignal]] = deque()
         self._timer: asyncio.TimerHandle | None = None
 
-    def send(self, pipe: _Pipe, item: bytes | _Mark) -> None:
+    def send(self, pipe: _Pipe, item: bytes | _LinkSignal) -> None:
         if self.delay_ms == 0 and self.state == "open" and not self._under_way:
             pipe.deliver(item)
             return
@@ -197,13 +197,13 @@ class _Link:
 class _Pipe:
     """One direction of one connection: from the socket ``source`` over a link to the socket ``sink``."""
 
-    def __init__(self, link: _Link, source: _End, sink: _End, on_mark: Callable[[_Mark], None]) -> None:
+    def __init__(self, link: _DelayLine, source: _End, sink: _End, on_mark: Callable[[_LinkSignal], None]) -> None:
         self.link, self._source, self._sink, self._on_mark = link, source, sink, on_mark
         self._under_way = 0
         self.blocked = False  # the receiver does not read
         self.rewrite: Callable[[bytes], bytes] | None = None
 
-    def send(self, item: bytes | _Mark) -> None:
+    def send(self, item: bytes | _LinkSignal) -> None:
         if isinstance(item, bytes):
             if self.rewrite and not (item := self.rewrite(item)):
                 return
@@ -211,7 +211,7 @@ class _Pipe:
             self.throttle()
         self.link.send(self, item)
 
-    def deliver(self, item: bytes | _Mark) -> None:
+    def deliver(self, item: bytes | _LinkSignal) -> None:
         if isinstance(item, bytes):
             self._under_way -= len(item)
             self._sink.write(item)
@@ -233,7 +233,7 @@ class _End(asyncio.Protocol):
     out: _Pipe  # for received bytes
     into: _Pipe  # that of the bytes to write
 
-    def __init__(self, connection: _Connection) -> None:
+    def __init__(self, connection: _ProxiedConnection) -> None:
         self._connection = connection
         self._transport: asyncio.Transport | None = None
         self._reading = True
@@ -248,7 +248,7 @@ class _End(asyncio.Protocol):
         self._connection.send(self, data)
 
     def eof_received(self) -> bool:
-        self._connection.send(self, _Mark.END)
+        self._connection.send(self, _LinkSignal.END)
         return True  # the other direction continues
 
     def connection_lost(self, error: Exception | None) -> None:
@@ -291,10 +291,12 @@ class _End(asyncio.Protocol):
             self._transport.abort()
 
 
-class _Connection:
+class _ProxiedConnection:
     """A connection dialled in one region to a server of another."""
 
-    def __init__(self, there: _Link, back: _Link, upstream: Address, register: set[_Connection]) -> None:
+    def __init__(
+        self, there: _DelayLine, back: _DelayLine, upstream: Address, register: set[_ProxiedConnection]
+    ) -> None:
         self.dialler, self.server = _End(self), _End(self)
         self.forth = _Pipe(there, self.dialler, self.server, self._at_server)
         self.back = _Pipe(back, self.server, self.dialler, self._at_dialler)
@@ -303,7 +305,7 @@ class _Connection:
         self.patience = 0.0  # seconds to dial a server that refuses
         self._upstream = upstream
         self._register = register
-        self._early: list[bytes | _Mark] | None = []  # what the dialler sent before the connection was open
+        self._early: list[bytes | _LinkSignal] | None = []  # what the dialler sent before the connection was open
         self._ended = 0  # directions at their end
         self._dial: asyncio.Task[None] | None = None
         self._opening: asyncio.TimerHandle | None = None
@@ -318,12 +320,12 @@ class _Connection:
             return
         self._register.add(self)
         self._opening = asyncio.get_running_loop().call_later(OPENING, self.abort)
-        self.forth.send(_Mark.CONNECT)
+        self.forth.send(_LinkSignal.CONNECT)
 
-    def send(self, end: _End, item: bytes | _Mark) -> None:
+    def send(self, end: _End, item: bytes | _LinkSignal) -> None:
         if end is self.dialler and self._early is not None:
             # The dialler's kernel believes that it is connected; really its bytes wait for the answer to CONNECT.
-            if item is _Mark.END and not self._early:
+            if item is _LinkSignal.END and not self._early:
                 self.abort()  # it gave up
                 return
             self._early.append(item)
@@ -334,7 +336,7 @@ class _Connection:
 
     def lost(self, end: _End, error: Exception | None) -> None:
         if error:  # otherwise it was closed here
-            end.out.send(_Mark.ABORT)
+            end.out.send(_LinkSignal.ABORT)
         if self.dialler.closed and (self.server.closed or self._early is not None):
             self._forget()
 
@@ -348,24 +350,24 @@ class _Connection:
         if self._opening:
             self._opening.cancel()
 
-    def _at_server(self, mark: _Mark) -> None:
-        if mark is _Mark.CONNECT:
+    def _at_server(self, mark: _LinkSignal) -> None:
+        if mark is _LinkSignal.CONNECT:
             if not self.dialler.closed:
                 self._dial = asyncio.create_task(self._dial_server())
-        elif mark is _Mark.END:
+        elif mark is _LinkSignal.END:
             self._end(self.server)
         else:
             self.server.abort()
 
-    def _at_dialler(self, mark: _Mark) -> None:
-        if mark is _Mark.CONNECTED:
+    def _at_dialler(self, mark: _LinkSignal) -> None:
+        if mark is _LinkSignal.CONNECTED:
             early, self._early = self._early or [], None
             if self._opening:
                 self._opening.cancel()
             self.dialler.read(True)
             for item in early:
                 self.forth.send(item)
-        elif mark is _Mark.END:
+        elif mark is _LinkSignal.END:
             self._end(self.dialler)
         else:
             self.dialler.abort()
@@ -385,9 +387,9 @@ class _Connection:
                     await asyncio.sleep(DIAL_AGAIN)
         except (OSError, TimeoutError):
             self.server.closed = True
-            self.back.send(_Mark.ABORT)
+            self.back.send(_LinkSignal.ABORT)
         else:
-            self.back.send(_Mark.CONNECTED)
+            self.back.send(_LinkSignal.CONNECTED)
 
     def _end(self, receiver: _End) -> None:
         receiver.end()

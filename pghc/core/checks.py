@@ -43,7 +43,7 @@ _FLUSH_AT_COMMIT = """select set_config('synchronous_commit', 'local', true)
                       where current_setting('synchronous_commit') = 'off'"""
 
 
-class _Owner(Protocol):
+class _NumberOwner(Protocol):
     @property
     def node_id(self) -> str: ...
     @property
@@ -57,7 +57,7 @@ class _Numbers(Protocol):
     path: str
 
     def last(self, timeout: float = ..., *, sync: bool = ...) -> int: ...
-    def owner(self, number: int, timeout: float = ...) -> _Owner | None: ...
+    def owner(self, number: int, timeout: float = ...) -> _NumberOwner | None: ...
 
 
 def check_connection(db: object, node_id: str) -> None:

@@ -11,7 +11,7 @@ from dataclasses import KW_ONLY, dataclass
 import psycopg
 
 from ._guards.arguments import Limits, check_arguments
-from ._guards.guard import Guard, guarded
+from ._guards.guard import TransactionGuard, guarded
 from .chain import Row, following
 from .connections import Connect, Connection, insert, last_entry
 from .sequencer import Sequencer
@@ -56,14 +56,14 @@ class Writer:
             with self._write(guard, following(previous, self.node_id)):
                 yield guard.db
 
-    def _take(self, guard: Guard) -> int:
+    def _take(self, guard: TransactionGuard) -> int:
         """Rule 1: take the next number from ZooKeeper."""
         guard.before_taking(self._fill)  # a primary that lags first catches up, because all would wait for it
         number = self.sequencer.take(self.node_id, guard.seconds_left())
         guard.after_taking(number)
         return number
 
-    def _wait(self, guard: Guard, number: int) -> Row:
+    def _wait(self, guard: TransactionGuard, number: int) -> Row:
         """Rule 2, wait: the entry before ``number``, once it is on this primary with all earlier transactions."""
         while (last := last_entry(guard.db)).zk_id < number - 1:
             if guard.waits_in_vain(last):  # sleeps until schema.sql announces an entry, or the patience runs out
@@ -73,7 +73,7 @@ class Writer:
         return last
 
     @contextmanager
-    def _write(self, guard: Guard, entry: Row) -> Iterator[None]:
+    def _write(self, guard: TransactionGuard, entry: Row) -> Iterator[None]:
         """Rule 2, write: the entry is the first row of the transaction, so no region applies the changes without it."""
         try:
             with guard.db.transaction():
@@ -86,7 +86,7 @@ class Writer:
                 insert(guard.db, entry)  # rule 4: the next transaction waits for this entry, unless it exists
             raise
 
-    def _fill(self, guard: Guard, last: Row) -> None:
+    def _fill(self, guard: TransactionGuard, last: Row) -> None:
         """Rule 4: insert the entry after ``last`` alone, in place of its writer.
 
         A slow writer looks like a dead one, so both may insert the entry at once. Both do so at the owner's primary,

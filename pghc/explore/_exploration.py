@@ -27,7 +27,7 @@ from pghc.explore._input import config
 from pghc.explore._input.accept import check_names
 from pghc.explore._input.ignore import check_form, ignored_in
 from pghc.explore._input.sources import Input, Source, read
-from pghc.explore._model.evidence import Evidence, Observations, Reach
+from pghc.explore._model.evidence import Reach, SearchEvidence, UnrepeatableWork
 from pghc.explore._model.history import Effect
 from pghc.explore._model.products import POSTGRES
 from pghc.explore._model.rows import FIRST_ROWS
@@ -39,8 +39,8 @@ from pghc.explore._postgres import template
 from pghc.explore._postgres.catalog import Catalog
 from pghc.explore._postgres.server import NAME
 from pghc.explore._postgres.template import Scratch
-from pghc.explore._replication.regions import Regions, Site, connected, new_sites
-from pghc.explore._report.html import Origin
+from pghc.explore._replication.regions import ReplicatedRegions, Site, connected, new_sites
+from pghc.explore._report.html import ReportOrigin
 from pghc.explore._report.once import FirstLook
 from pghc.explore._report.text import scope_of
 from pghc.explore._report.values import answer
@@ -127,20 +127,22 @@ def started(
     replication: str = POSTGRES,
     *,
     for_operations: bool = False,
-) -> Iterator[Regions]:
+) -> Iterator[ReplicatedRegions]:
     """Regions with this schema, for several calls of `Exploration.run_on`. Raises `BadInput`, `ClusterError`."""
     with template.started(timeout, progress, on_loopback=for_operations) as scratch, ExitStack() as stack:
         scratch.load(schema)
         catalog, bench = scratch.install(), None
         if for_operations:
-            application = stack.enter_context(commands.opened(config.Settings(), scratch))
+            application = stack.enter_context(commands.opened(config.ExploreSettings(), scratch))
             stack.enter_context(in_our_process(application.variables))
             bench = stack.enter_context(workbench.opened(application, scratch, catalog))
         yield stack.enter_context(_connected(scratch, catalog, replication, bench))
 
 
 @contextmanager
-def _connected(scratch: Scratch, catalog: Catalog, replication: str, bench: Workbench | None) -> Iterator[Regions]:
+def _connected(
+    scratch: Scratch, catalog: Catalog, replication: str, bench: Workbench | None
+) -> Iterator[ReplicatedRegions]:
     suffix = "" if replication == POSTGRES else f" {replication}"
     with (
         new_sites(scratch, catalog, suffix, bench) as sites,
@@ -200,8 +202,8 @@ class Exploration:
         return 2 * len(self.replications) + 1 if self.repeats else len(self.replications)
 
     @property
-    def origin(self) -> Origin:
-        return Origin(self.given.paths, self.began)
+    def origin(self) -> ReportOrigin:
+        return ReportOrigin(self.given.paths, self.began)
 
     @property
     def other_databases(self) -> tuple[str, ...]:
@@ -225,7 +227,7 @@ class Exploration:
                 raise
             report(searches.summary)
 
-    def run_on(self, regions: Regions, progress: Progress, played: Callable[[], None]) -> Result:
+    def run_on(self, regions: ReplicatedRegions, progress: Progress, played: Callable[[], None]) -> Result:
         """On regions that have the schema already. ``played`` is called whenever a stage advances."""
         schema, listener = regions.catalog.schema, Listener(begins=progress, advances=played)
         searches = _Searches(self, schema, ignored_in(self.given.settings.ignore, schema), None, listener)
@@ -337,14 +339,14 @@ class _Searches:
                 probes.finish()
             self.on_further_states(regions)
 
-    def on_first_rows(self, regions: Regions) -> None:
+    def on_first_rows(self, regions: ReplicatedRegions) -> None:
         ranges = self._exploration.ranges or self._given.settings.ranges
         search = Search(regions, self._groups, self._ignored, self._listener, ranges=ranges)
         self._searches[regions.replication] = search
         with in_our_process(os.environ | IN_UTC):
             search.run()
 
-    def on_further_states(self, regions: Regions) -> None:
+    def on_further_states(self, regions: ReplicatedRegions) -> None:
         """A refusal on a later state is not a counterexample. So it ends the search, and does not fail the run."""
         repeats = self._exploration.repeats
         if not repeats or (self._states and self._states.reach.is_cut_short):
@@ -365,11 +367,11 @@ class _Searches:
                 states.reach.error, states.reach.is_cut_short = error.what, True
 
     def summary(self, stop: str = "") -> Summary:
-        evidence = Evidence(
+        evidence = SearchEvidence(
             self._schema,
             self._given.transactions,
             together=self._exploration.together,
-            observations=self._bench.observations if self._bench else Observations(),
+            observations=self._bench.observations if self._bench else UnrepeatableWork(),
             reach=self._states.reach if self._states else Reach(),
             left_out=self._given.left_out,
             other_databases=self._exploration.other_databases,

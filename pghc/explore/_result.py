@@ -8,7 +8,7 @@ from typing import Any
 
 from pghc.explore._analysis.summary import Summary
 from pghc.explore._report.assumptions_text import Plan, plan_of
-from pghc.explore._report.html import Origin, html_fragment, html_page
+from pghc.explore._report.html import ReportOrigin, html_fragment, html_page
 from pghc.explore._report.json import as_json
 from pghc.explore._report.records import Case, Cause, case_of, cause_of
 from pghc.explore._report.text import Page
@@ -23,7 +23,7 @@ class Result:
     ended early, or None.
     """
 
-    def __init__(self, summary: Summary, origin: Origin | None = None) -> None:
+    def __init__(self, summary: Summary, origin: ReportOrigin | None = None) -> None:
         self.cases = list(map(case_of, summary.surveys[0].results))
         self.warnings = list(map(warning_text, summary.open_warnings))
         self.orders = summary.orders

@@ -56,7 +56,7 @@ def race(db: Database, append: Callable[[str], int], seconds: float, regions: Se
     db.trace("chain")
     path = new_history()
     with Recorder(path) as recorder:
-        clients = [_Client(db, region, append, recorder) for region in regions]
+        clients = [_RacingClient(db, region, append, recorder) for region in regions]
         together = threading.Barrier(len(clients), timeout=LAST_APPEND_SECONDS)
         stop = threading.Event()
         try:
@@ -76,7 +76,7 @@ def chain_of(db: Database, region: str) -> list[Row]:
         return [Row(*row) for row in connection.execute("select zk_id, node_id, hash from chain order by 1, 2")]
 
 
-class _Client:
+class _RacingClient:
     """One region's client, and what it was answered."""
 
     def __init__(self, db: Database, region: str, append: Callable[[str], int], recorder: Recorder) -> None:
@@ -131,7 +131,7 @@ def _labelled(writes: Sequence[Message]) -> list[Message]:
     ]
 
 
-def _result(path: Path, clients: Sequence[_Client], writes: list[Message]) -> Race:
+def _result(path: Path, clients: Sequence[_RacingClient], writes: list[Message]) -> Race:
     errors = sum((client.errors for client in clients), Counter[str]())
     return Race(
         writer="yours",

@@ -110,7 +110,7 @@ class Observer:
         self._writer_read = 0.0
         works: list[Callable[[], None]] = [self._zookeepers, self._numbers, self._links, self._cluster, self._distances]
         for region in topology.regions:
-            works.append(_Primary(self, self._views[region.name]).run)
+            works.append(_PrimaryWatcher(self, self._views[region.name]).run)
             works += [partial(self._replica, self._views[region.name], node) for node in region.databases]
         self._works = works
         self._threads: list[threading.Thread] = []
@@ -317,7 +317,7 @@ class Observer:
             self.wait(DISTANCES)
 
 
-class _Primary:
+class _PrimaryWatcher:
     """Watches the primary of one region, also after a promotion."""
 
     def __init__(self, observer: Observer, view: View) -> None:

@@ -13,13 +13,13 @@ __all__ = ["share"]
 
 
 @dataclass
-class _Watched:
+class _SharedShow:
     show: Show
     users: set[Show] = field(default_factory=set)
     resting: set[Show] = field(default_factory=set)  # the users that need no new events now
 
 
-_watched: dict[tuple[object, ...], _Watched] = {}
+_watched: dict[tuple[object, ...], _SharedShow] = {}
 _lock = threading.Lock()
 
 
@@ -29,7 +29,7 @@ def share(backend: Backend) -> Show:
     cluster = (view.credentials.password, *view.addresses.values())
     with _lock:
         if cluster not in _watched:
-            _watched[cluster] = _Watched(watch(backend))
+            _watched[cluster] = _SharedShow(watch(backend))
         watched = _watched[cluster]
         user = Show(watched.show.view, watched.show.stream)
         user.backend = watched.show.backend
@@ -41,7 +41,7 @@ def share(backend: Backend) -> Show:
         return user
 
 
-def _need(watched: _Watched, user: Show, is_needed: bool) -> None:
+def _need(watched: _SharedShow, user: Show, is_needed: bool) -> None:
     with _lock:
         if user not in watched.users:  # it is closed
             return
@@ -52,7 +52,7 @@ def _need(watched: _Watched, user: Show, is_needed: bool) -> None:
         _adjust(watched)
 
 
-def _adjust(watched: _Watched) -> None:
+def _adjust(watched: _SharedShow) -> None:
     """Let the observer work if any user needs it, and rest otherwise."""
     assert watched.show.control
     observer = watched.show.control._observer

@@ -19,7 +19,7 @@ from pghc.topology import View
 __all__ = ["Mutex"]
 
 
-class _Outcome(NamedTuple):
+class _LockOutcome(NamedTuple):
     """The outcome of an attempt on the lock."""
 
     held: bool
@@ -29,7 +29,7 @@ class _Outcome(NamedTuple):
 #: How long a client tries to withdraw an attempt on the lock.
 WITHDRAW_SECONDS = 60.0
 #: The outcome of an attempt on the lock that its caller has given up.
-GIVEN_UP = _Outcome(held=False, error=None)
+GIVEN_UP = _LockOutcome(held=False, error=None)
 
 
 class Mutex(Closing):
@@ -99,12 +99,12 @@ class Mutex(Closing):
         return True
 
 
-def _acquire(lock: Lock, timeout: float) -> _Outcome:
+def _acquire(lock: Lock, timeout: float) -> _LockOutcome:
     """Try to acquire the lock in a thread, because kazoo's own timeout does not cover a server that is silent.
 
     Either the thread delivers its outcome, or the caller cancels the future. A lock that comes too late is released.
     """
-    outcome: Future[_Outcome] = Future()
+    outcome: Future[_LockOutcome] = Future()
 
     def acquire() -> None:
         held = False
@@ -115,7 +115,7 @@ def _acquire(lock: Lock, timeout: float) -> _Outcome:
             failure = error
         in_time = outcome.set_running_or_notify_cancel()
         if in_time:
-            outcome.set_result(_Outcome(held, failure))
+            outcome.set_result(_LockOutcome(held, failure))
         if not held:
             _withdraw(lock)
         elif not in_time:

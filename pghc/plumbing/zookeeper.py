@@ -83,7 +83,7 @@ class _Threads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has n
         return thread
 
 
-class _Connection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
+class _KazooConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
     def zk_loop(self) -> None:
         while True:
             with suppress(Exception):  # open requests have failed by now, and listeners know
@@ -105,7 +105,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
     def __init__(self, **options: Any) -> None:
         options.setdefault("handler", _Threads())
         super().__init__(**options)
-        self._connection = _Connection(self, self._conn_retry.copy(), logger=self.logger)
+        self._connection = _KazooConnection(self, self._conn_retry.copy(), logger=self.logger)
 
     def start(self, timeout: float = 15) -> None:
         super().start(timeout)

@@ -247,7 +247,7 @@ _make_row = cast(Callable[[Iterable[Any]], Row], partial(tuple.__new__, Row))
 _make_event = cast(Callable[[Iterable[Any]], Event], partial(tuple.__new__, Event))
 
 
-class _Line(Struct, gc=False):
+class _EventJson(Struct, gc=False):
     time: Annotated[int, Meta(gt=-(1 << 62), lt=1 << 62)]
     process: str | int  # Jepsen numbers its processes
     region: str
@@ -259,20 +259,20 @@ class _Line(Struct, gc=False):
     error: Any = None
 
 
-class _Row(Struct, gc=False):
+class _RowJson(Struct, gc=False):
     zk_id: Annotated[int, Meta(ge=-(1 << 63), le=(1 << 63) - 1)]
     node_id: str
     hash: str
 
 
-class _Read(Struct):
+class _ReadJson(Struct):
     watermark: int
     position: int | None = 0
-    rows: list[_Row] = []
+    rows: list[_RowJson] = []
 
 
-class _Final(Struct):
-    rows: list[_Row]
+class _FinalJson(Struct):
+    rows: list[_RowJson]
     more: bool = False
     requests: list[tuple[str | int, int]] | None = None
     caught_up: bool = True
@@ -280,13 +280,13 @@ class _Final(Struct):
 
 
 # Not strict: other programs save 12 as 12.0 or "12".
-_decode_line = Decoder(_Line, strict=False).decode
-_decode_row = Decoder(_Row, strict=False).decode
-_decode_read = Decoder(list[_Row] | _Read, strict=False).decode
-_decode_final = Decoder(list[_Row] | _Final, strict=False).decode
+_decode_line = Decoder(_EventJson, strict=False).decode
+_decode_row = Decoder(_RowJson, strict=False).decode
+_decode_read = Decoder(list[_RowJson] | _ReadJson, strict=False).decode
+_decode_final = Decoder(list[_RowJson] | _FinalJson, strict=False).decode
 _decode_any = Decoder().decode
-_fields = attrgetter(*_Line.__struct_fields__)
-_columns = attrgetter(*_Row.__struct_fields__)
+_fields = attrgetter(*_EventJson.__struct_fields__)
+_columns = attrgetter(*_RowJson.__struct_fields__)
 _CAPITALS = tuple(bytes([letter]) for letter in b"ABCDEF")
 _SHAPES = {
     ("ok", "append"): 'a row, {"zk_id": 7, "node_id": "...", "hash": "..."}',
@@ -295,7 +295,7 @@ _SHAPES = {
 }
 
 
-def _rows(value: Iterable[_Row], raw: Raw) -> tuple[Row, ...]:
+def _rows(value: Iterable[_RowJson], raw: Raw) -> tuple[Row, ...]:
     text = bytes(raw)
     if any(letter in text for letter in _CAPITALS):  # faster than a look at each hash
         return tuple(Row(row.zk_id, row.node_id, row.hash.lower()) for row in value)

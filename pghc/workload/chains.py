@@ -93,11 +93,11 @@ def _look(view: View, timeout: float = 20) -> tuple[View, int]:
         return replace(view, primaries={**view.primaries, view.region: primary.node}), position
 
 
-#: The state of a primary. Programs may pass a plain tuple, whose fields `_State` names.
+#: The state of a primary. Programs may pass a plain tuple, whose fields `_ChainState` names.
 State = tuple[int, int, str, Row | None, int]
 
 
-class _State(NamedTuple):
+class _ChainState(NamedTuple):
     position: int  # in the log
     watermark: int
     hash: str  # of the entry at the watermark
@@ -146,7 +146,7 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
     seconds. The wait ends after ``limit`` seconds without progress. ``by_log``: regions apply the log, so their cursors
     show their lag. Otherwise only the state of replication does.
     """
-    regions = [_Watched(view) for view in views]
+    regions = [_WatchedPrimary(view) for view in views]
     try:
         since = time.monotonic()
         deadline = since + limit
@@ -186,14 +186,14 @@ def _have_same_chain(states: Sequence[State | None]) -> bool:
     for state in states:
         if state is None:
             return False
-        chains.add(_State(*state).chain)
+        chains.add(_ChainState(*state).chain)
     return len(chains) == 1
 
 
 def _farther(reached: _Reached, state: State | None) -> _Reached:
     if state is None:
         return reached
-    now = _State(*state)
+    now = _ChainState(*state)
     return max(reached, _Reached(now.position, now.watermark))
 
 
@@ -203,14 +203,14 @@ def have_moved(views: Sequence[View], since: Settled) -> bool:
 
 
 def _stands(view: View, state: State) -> bool:
-    region = _Watched(view)
+    region = _WatchedPrimary(view)
     try:
         return region.look() == state
     finally:
         region.reader.close()
 
 
-class _Watched:
+class _WatchedPrimary:
     """The state of one region's primary, or None while it does not answer."""
 
     def __init__(self, view: View) -> None:
@@ -225,7 +225,7 @@ class _Watched:
             above = "select count(*)::int from public.chain where zk_id > %s"
             [[early]] = self.reader.rows(above, cursor.zk_id, what="count entries")
             last = self.reader.last()
-            self.state = _State(cursor.position, cursor.zk_id, cursor.hash, last, early)
+            self.state = _ChainState(cursor.position, cursor.zk_id, cursor.hash, last, early)
         except PghcError:
             self.state = None
         return self.state
@@ -248,7 +248,7 @@ class _Watched:
         return [subscriber(row[0]) for row in self.reader.rows(query, self.end, what="watch replication")]
 
 
-def _behind(regions: Sequence[_Watched], *, by_log: bool) -> dict[str, str]:
+def _behind(regions: Sequence[_WatchedPrimary], *, by_log: bool) -> dict[str, str]:
     behind: dict[str, list[str]] = {}
     for region in regions:
         try:
@@ -260,7 +260,7 @@ def _behind(regions: Sequence[_Watched], *, by_log: bool) -> dict[str, str]:
             for other in regions:
                 behind.setdefault(other.name, []).append(error.what)
     if by_log:
-        positions = [(region.name, _State(*region.state).position) for region in regions if region.state]
+        positions = [(region.name, _ChainState(*region.state).position) for region in regions if region.state]
         farthest = max((position for _, position in positions), default=0)
         for name, position in positions:
             if position < farthest:

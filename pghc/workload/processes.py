@@ -35,16 +35,16 @@ class ClientProcesses(Crew):
         super().__init__()
         self._views = views or list({job.view.region: job.view for job in jobs}.values())
         self._beginners: list[ChainBeginner] = []
-        self._lives: list[list[_Process]] = []  # for each job its process and the replacements
+        self._lives: list[list[_ClientProcess]] = []  # for each job its process and the replacements
         try:
             self._lives += [[process] for process in self._start(jobs)]
         except BaseException:
             self._stack.close()
             raise
 
-    def _start(self, jobs: Sequence[Job]) -> list[_Process]:
+    def _start(self, jobs: Sequence[Job]) -> list[_ClientProcess]:
         """A process for each job, once all have opened their writers."""
-        processes = [_Process(job, self._stack.enter_context(started("pghc.workload.child"))) for job in jobs]
+        processes = [_ClientProcess(job, self._stack.enter_context(started("pghc.workload.child"))) for job in jobs]
         for process in processes:
             process.expect("ready", READY)
         return processes
@@ -63,7 +63,7 @@ class ClientProcesses(Crew):
     def counts(self) -> Counter[str]:
         return sum((process.counts for lives in self._lives for process in lives), Counter())
 
-    def _of(self, region: str) -> list[_Process]:
+    def _of(self, region: str) -> list[_ClientProcess]:
         return [lives[-1] for lives in self._lives if lives[-1].job.view.region == region]
 
     def watch(self, hear: Callable[[dict[str, Any]], None]) -> None:
@@ -131,7 +131,7 @@ class ClientProcesses(Crew):
         return totals
 
 
-class _Process:
+class _ClientProcess:
     """One child process, as its parent sees it."""
 
     def __init__(self, job: Job, channel: Channel) -> None:

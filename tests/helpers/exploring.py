@@ -7,13 +7,13 @@ from types import SimpleNamespace
 from pghc.explore import _exploration
 from pghc.explore._analysis.summary import Summary
 from pghc.explore._checker.group_result import GroupResult
-from pghc.explore._checker.outcome import Outcome
+from pghc.explore._checker.outcome import GroupOutcome
 from pghc.explore._checker.serializability import Check
 from pghc.explore._exploration import Exploration
 from pghc.explore._input import config, sources
-from pghc.explore._model.evidence import Evidence, Runs, Trial
-from pghc.explore._model.history import Effect, Run
-from pghc.explore._model.rows import Row, net
+from pghc.explore._model.evidence import PlayedGroup, Runs, SearchEvidence
+from pghc.explore._model.history import Effect, PlayedRun
+from pghc.explore._model.rows import TableRow, net
 from pghc.explore._model.schema import Schema, Table
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.usage import Usage
@@ -28,23 +28,23 @@ def played(schedule, effects):
         for number in (*schedule.before(step), step.transaction):
             changes += effects[number].changes
         states[step] = net(changes)
-    return Run(schedule, dict(enumerate(effects)), states)
+    return PlayedRun(schedule, dict(enumerate(effects)), states)
 
 
 def inserting(schedule, *values):
     """The run in which each transaction inserts its list of values."""
-    return played(schedule, [Effect(tuple((Row(NOTES, (each,)), 1) for each in own)) for own in values])
+    return played(schedule, [Effect(tuple((TableRow(NOTES, (each,)), 1) for each in own)) for own in values])
 
 
 def check_of(serial_runs, replicated, **facts):
     """The check of transactions a, b and so on, whose serial runs repeat exactly."""
     transactions = [Transaction(name) for name in "abcd"[: len(serial_runs[0].effects)]]
-    return Check(Trial(transactions, Runs([serial_runs] * 2, replicated), **facts))
+    return Check(PlayedGroup(transactions, Runs([serial_runs] * 2, replicated), **facts))
 
 
 def summary_of(checks, warnings=(), accepted=()):
     transactions = list(dict.fromkeys(chain.from_iterable(check.trial.transactions for check in checks)))
-    outcomes, evidence = list(map(Outcome, checks)), Evidence(Schema(), transactions)
+    outcomes, evidence = list(map(GroupOutcome, checks)), SearchEvidence(Schema(), transactions)
     survey = SimpleNamespace(evidence=evidence, checks=checks, outcomes=outcomes, warnings=warnings, notes=[])
     survey.replication, survey.skipped, survey.behaviours = "postgres", 0, []
     survey.results, survey.suspicions = [GroupResult([outcome]) for outcome in outcomes], []

@@ -8,7 +8,7 @@ import warnings
 from pghc._sql.errors import USE_THE_TOOL
 from pghc._sql.migrations.tools import Migration, Section
 from pghc._sql.statements import place, place_in
-from pghc._sql.tokens import Kind, tokens, with_semicolons
+from pghc._sql.tokens import TokenKind, tokens, with_semicolons
 from pghc.errors import BadInput
 
 TRUE = ("true", "yes", "on")
@@ -53,7 +53,7 @@ def changesets(text: str, file: str) -> list[Section]:
     marks = list(_CHANGESET.finditer(text))
     ends = [mark.start() for mark in marks] + [len(text)]
     for token in tokens(text[: ends[0]]):
-        if token.kind is not Kind.COMMENT:
+        if token.kind is not TokenKind.COMMENT:
             what = f"{place_in(text, token.start, file)} is in no changeset, so Liquibase would not run it"
             raise BadInput(what, "Write a line `--changeset AUTHOR:ID` above it.")
     found = []

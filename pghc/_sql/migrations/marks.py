@@ -11,7 +11,7 @@ from pghc._sql.errors import USE_THE_TOOL
 from pghc._sql.migrations import flyway, liquibase
 from pghc._sql.migrations.tools import Section, Tool, setting
 from pghc._sql.statements import place_in
-from pghc._sql.tokens import Kind, tokens, with_semicolons
+from pghc._sql.tokens import TokenKind, tokens, with_semicolons
 from pghc.errors import BadInput
 
 
@@ -104,7 +104,7 @@ def _plain_directions(text: str, file: str) -> list[re.Match[str]]:
     up, down = marks
     if up["migration"] and down["migration"]:
         return marks
-    code = [token for token in tokens(text[: down.start()]) if token.kind is not Kind.COMMENT]
+    code = [token for token in tokens(text[: down.start()]) if token.kind is not TokenKind.COMMENT]
     if not code or code[0].start < up.start() or code[-1].text != ";":
         return []
     where = place_in(text, down.start(), file)
@@ -117,7 +117,7 @@ def _forward_parts(text: str, directions: list[re.Match[str]], file: str) -> Ite
     first = directions[0]
     if not _UP[Tool.SQL_MIGRATE].match(first[0]):
         yield 0, first.start(), ""
-    elif any(token.kind is not Kind.COMMENT for token in tokens(text[: first.start()])):
+    elif any(token.kind is not TokenKind.COMMENT for token in tokens(text[: first.start()])):
         where = place_in(text, first.start(), file)
         warnings.warn(f"{where}: the SQL above this mark is left out, as sql-migrate would skip it.", stacklevel=2)
     ends = [mark.start() for mark in directions[1:]] + [len(text)]
@@ -135,7 +135,7 @@ def _marks(pattern: re.Pattern[str], text: str) -> list[re.Match[str]]:
     for token in tokens(text):
         while marks and marks[0].end() <= token.start:
             del marks[0]
-        if not marks or (token.kind is Kind.COMMENT and token.start >= marks[0].start()):
+        if not marks or (token.kind is TokenKind.COMMENT and token.start >= marks[0].start()):
             break
     else:
         return []

@@ -13,7 +13,7 @@ from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernel
 from nbformat import NotebookNode
 from nbformat.v4 import new_code_cell, new_notebook, new_output
 
-from pghc.cli._teaching.statements import Statement
+from pghc.cli._teaching.statements import CellStatement
 from pghc.errors import PghcError
 from pghc.lab.lab import Lab
 
@@ -26,7 +26,7 @@ class NotMarked(Exception):
     """The marking machine could not judge a submission. The text says why."""
 
 
-class Ending(NamedTuple):
+class CodeEnding(NamedTuple):
     """How some code has ended. "verdict" is a check's own red or grey, and "error" is any other exception."""
 
     kind: Literal["success", "verdict", "error", "timeout", "crash"]
@@ -38,11 +38,11 @@ class Attempts:
     """Runs checks in ``folder``, each for up to ``seconds``. ``failures``: the statements that have failed so far."""
 
     def __init__(self, folder: Path, seconds: int) -> None:
-        self.failures: dict[Statement, Ending] = {}
+        self.failures: dict[CellStatement, CodeEnding] = {}
         self._folder = folder
         self._seconds = seconds
 
-    def run(self, statements: Sequence[Statement], check: str) -> Ending:
+    def run(self, statements: Sequence[CellStatement], check: str) -> CodeEnding:
         """The ending of the check. A statement that hangs or crashes is left out. Raises `NotMarked`."""
         while True:
             if needs_cluster(statements):
@@ -50,10 +50,10 @@ class Attempts:
             if ending := self._run_in_new_kernel([each for each in statements if not self._is_fatal(each)], check):
                 return ending
 
-    def _is_fatal(self, statement: Statement) -> bool:
+    def _is_fatal(self, statement: CellStatement) -> bool:
         return statement in self.failures and self.failures[statement].kind in ("timeout", "crash")
 
-    def _run_in_new_kernel(self, statements: Sequence[Statement], check: str) -> Ending | None:
+    def _run_in_new_kernel(self, statements: Sequence[CellStatement], check: str) -> CodeEnding | None:
         """None if a statement has made the kernel useless."""
         kernel = NotebookClient(new_notebook(), startup_timeout=KERNEL_START_SECONDS, shutdown_kernel="immediate")
         kernel.iopub_timeout = KERNEL_START_SECONDS
@@ -77,7 +77,7 @@ class Attempts:
             return _execute(kernel, check, self._seconds)
 
 
-def needs_cluster(statements: Sequence[Statement]) -> bool:
+def needs_cluster(statements: Sequence[CellStatement]) -> bool:
     return any("Lab" in statement.uses and not statement.is_cheap for statement in statements)
 
 
@@ -89,19 +89,21 @@ def _prepare_cluster() -> None:
         raise NotMarked(f"the cluster does not work ({error})") from error
 
 
-def _execute(kernel: NotebookClient, code: str, seconds: int) -> Ending:
+def _execute(kernel: NotebookClient, code: str, seconds: int) -> CodeEnding:
     cell = new_code_cell(code)
     kernel.nb.cells.append(cell)
     kernel.timeout = seconds
     try:
         kernel.execute_cell(cell, len(kernel.nb.cells) - 1)
     except CellExecutionError as error:
-        ending = Ending("verdict" if error.ename == "AssertionError" else "error", [], f"{error.ename}: {error.evalue}")
+        ending = CodeEnding(
+            "verdict" if error.ename == "AssertionError" else "error", [], f"{error.ename}: {error.evalue}"
+        )
     except CellTimeoutError:
-        ending = Ending("timeout", [], f"This code was stopped after {seconds} s.")
+        ending = CodeEnding("timeout", [], f"This code was stopped after {seconds} s.")
     except DeadKernelError:
-        ending = Ending("crash", [], "The kernel died in this code. It has crashed, or has filled the memory.")
+        ending = CodeEnding("crash", [], "The kernel died in this code. It has crashed, or has filled the memory.")
     else:
-        return Ending("success", cell.outputs)
+        return CodeEnding("success", cell.outputs)
     # nbgrader takes the point for an error among the outputs. The reason says more than a traceback of the check
     return ending._replace(outputs=[new_output("error", ename=ending.kind, evalue="", traceback=[ending.reason])])

@@ -29,7 +29,7 @@ _RUNS_PER_CHECK = 6
 _MOST_BYTES = 100_000_000
 
 
-class _Job(msgspec.Struct):
+class _MarkingJob(msgspec.Struct):
     submission: dict[str, Any]
     teachers: dict[str, Any]
     files: dict[str, bytes]
@@ -46,13 +46,13 @@ def run_checks_in(image: str, submission: NotebookNode, teachers: NotebookNode, 
     files = {str(file.relative_to(folder)): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
     checks = {index for index, cell in enumerate(submission.cells) if is_check(cell)}
     limit = KERNEL_START_SECONDS + _RUNS_PER_CHECK * len(checks) * seconds
-    result = _run_job(image, _Job(submission, teachers, files, seconds), limit)
+    result = _run_job(image, _MarkingJob(submission, teachers, files, seconds), limit)
     if result.not_marked or not checks <= result.outputs.keys():
         raise NotMarked(result.not_marked or "its container has not run all checks")
     return {index: nbformat.from_dict(outputs) for index, outputs in result.outputs.items()}
 
 
-def _run_job(image: str, job: _Job, seconds: float) -> _JobResult:
+def _run_job(image: str, job: _MarkingJob, seconds: float) -> _JobResult:
     name = f"pghc-marking-{uuid4().hex[:12]}"
     command = ["docker", "run", "--rm", "--interactive", "--pull=never", f"--name={name}", *_CONFINED, image]
     command += ["python", "-m", __name__]
@@ -78,7 +78,7 @@ def _run_job(image: str, job: _Job, seconds: float) -> _JobResult:
 
 
 def _serve_job() -> None:
-    job = msgspec.json.decode(sys.stdin.buffer.readline(), type=_Job)
+    job = msgspec.json.decode(sys.stdin.buffer.readline(), type=_MarkingJob)
     threading.Thread(target=_end_with_input, daemon=True).start()
     folder = Path(tempfile.mkdtemp())
     for name, content in job.files.items():

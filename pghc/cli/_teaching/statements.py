@@ -18,7 +18,7 @@ _DEFINITIONS = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDe
 
 
 @dataclass(frozen=True)
-class Statement:
+class CellStatement:
     """A statement at the top level of a cell."""
 
     code: str
@@ -36,16 +36,16 @@ class Statement:
         return bool(self.defines) and not self.uses & _OF_EXPERIMENTS
 
 
-def statements_of(source: str, cell: int | None = None) -> list[Statement]:
+def statements_of(source: str, cell: int | None = None) -> list[CellStatement]:
     """The statements of a cell. A cell with a syntax error is one statement, which fails when it runs."""
     try:
         code = TransformerManager().transform_cell(source)
         return [_statement(code, node, cell) for node in ast.parse(code).body]
     except (SyntaxError, ValueError, RecursionError):
-        return [Statement(source, cell)]
+        return [CellStatement(source, cell)]
 
 
-def needed_for(check: str, statements: Sequence[Statement]) -> set[Statement]:
+def needed_for(check: str, statements: Sequence[CellStatement]) -> set[CellStatement]:
     """The statements that define or change a name on which the check depends."""
     names: set[str] = set()
     for statement in statements_of(check):
@@ -54,7 +54,7 @@ def needed_for(check: str, statements: Sequence[Statement]) -> set[Statement]:
     for statement in statements:
         if statement.is_import:
             imported |= statement.defines
-    needed: set[Statement] = set()
+    needed: set[CellStatement] = set()
     while found := {each for each in statements if (each.defines | (each.changes - imported)) & names} - needed:
         needed |= found
         for statement in found:
@@ -62,7 +62,7 @@ def needed_for(check: str, statements: Sequence[Statement]) -> set[Statement]:
     return needed
 
 
-def select_for(check: str, statements: Sequence[Statement], lessons_code: Collection[str]) -> list[Statement]:
+def select_for(check: str, statements: Sequence[CellStatement], lessons_code: Collection[str]) -> list[CellStatement]:
     """The statements to run before the check: all that it needs, and all others that are not experiments.
 
     The others run because a dependency can be hidden, for example by a magic such as ``%%time``.
@@ -81,7 +81,7 @@ def select_for(check: str, statements: Sequence[Statement], lessons_code: Collec
     return selected
 
 
-def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> Statement:
+def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> CellStatement:
     decorators = [f"@{ast.unparse(each)}\n" for each in getattr(node, "decorator_list", [])]
     code = "".join(decorators) + (ast.get_source_segment(cell_code, node) or "")
     table = symtable.symtable(code, "<cell>", "exec")
@@ -89,7 +89,7 @@ def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> Statement:
     uses = frozenset(_global_names(table))
     is_definition = isinstance(node, _DEFINITIONS)
     has_no_effect = is_definition or isinstance(node, ast.ClassDef) or bool(uses & _OF_EXPERIMENTS)
-    return Statement(
+    return CellStatement(
         code,
         cell,
         node.lineno - len(decorators),

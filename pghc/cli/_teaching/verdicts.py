@@ -10,8 +10,8 @@ from pathlib import Path
 
 from nbformat import NotebookNode
 
-from pghc.cli._teaching.attempts import Attempts, Ending, NotMarked, needs_cluster
-from pghc.cli._teaching.statements import Statement, needed_for, select_for, statements_of
+from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked, needs_cluster
+from pghc.cli._teaching.statements import CellStatement, needed_for, select_for, statements_of
 
 #: By the index of a cell in the submission
 Outputs = dict[int, list[NotebookNode]]
@@ -38,12 +38,12 @@ class _TeachersLesson:
     """The teacher's notebook as statements. Each dictionary has the grade_ids of the checks as its keys."""
 
     def __init__(self, notebook: NotebookNode) -> None:
-        self.solved: dict[str, list[Statement]] = {}  # all before the check
-        self.given: dict[str, list[Statement]] = {}  # the same without the exercises
-        self.model: dict[str, list[Statement]] = {}  # the exercises since the previous check, with their solutions
-        solved: list[Statement] = []
-        given: list[Statement] = []
-        model: list[Statement] = []
+        self.solved: dict[str, list[CellStatement]] = {}  # all before the check
+        self.given: dict[str, list[CellStatement]] = {}  # the same without the exercises
+        self.model: dict[str, list[CellStatement]] = {}  # the exercises since the previous check, with their solutions
+        solved: list[CellStatement] = []
+        given: list[CellStatement] = []
+        model: list[CellStatement] = []
         for cell in notebook.cells:
             if is_check(cell):
                 name = _marks(cell)["grade_id"]
@@ -56,7 +56,7 @@ class _TeachersLesson:
         self.code = {statement.code for statement in given}
 
 
-def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[Statement]:
+def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[CellStatement]:
     """Later checks may need the definitions in the cell of a check, but not the check itself."""
     return [each for each in statements_of(cell.source, index) if each.defines or not is_check(cell)]
 
@@ -69,8 +69,8 @@ class _Submission:
 
     def run_checks(self) -> Outputs:
         outputs: Outputs = {}
-        statements: list[Statement] = []
-        models: set[Statement] = set()
+        statements: list[CellStatement] = []
+        models: set[CellStatement] = set()
         for index, cell in enumerate(self._cells):
             if is_check(cell):
                 name = _marks(cell)["grade_id"]
@@ -92,7 +92,7 @@ class _Submission:
                 outputs.setdefault(statement.cell, failure.outputs)
         return outputs
 
-    def _helpers_below(self, check_index: int) -> list[Statement]:
+    def _helpers_below(self, check_index: int) -> list[CellStatement]:
         """The student's definitions in cells below the check, because a student may run the cells in any order."""
         helpers = []
         for index, cell in enumerate(self._cells):
@@ -100,7 +100,7 @@ class _Submission:
                 helpers += [each for each in statements_of(cell.source, index) if each.is_helper]
         return [each for each in helpers if each.code not in self._lesson.code]
 
-    def _corrections(self, name: str, below: list[Statement]) -> list[Statement]:
+    def _corrections(self, name: str, below: list[CellStatement]) -> list[CellStatement]:
         """The statements below the check that define its answer again, outside the cells of later exercises."""
         of_answer: set[str] = set()
         for statement in self._lesson.model[name]:
@@ -109,7 +109,9 @@ class _Submission:
         exercises = {index for index, cell in enumerate(self._cells) if _is_answer(cell)}
         return [each for each in below if each.defines & of_answer and each.cell not in exercises]
 
-    def _best_ending(self, name: str, check: str, statements: list[Statement], models: set[Statement]) -> Ending:
+    def _best_ending(
+        self, name: str, check: str, statements: list[CellStatement], models: set[CellStatement]
+    ) -> CodeEnding:
         """Try the student's own code. If it fails and builds on a failed answer, try it on that answer's model."""
         present = {statement.code for statement in statements if statement not in models}
         deleted = [each for each in self._lesson.given[name] if each.is_import or each.code not in present]
@@ -124,7 +126,7 @@ class _Submission:
                 return with_models
         return ending
 
-    def _confirmed_ending(self, name: str, check: str, statements: list[Statement]) -> Ending:
+    def _confirmed_ending(self, name: str, check: str, statements: list[CellStatement]) -> CodeEnding:
         """The ending of the check, once this machine is ruled out as the cause of a failure."""
         selected = select_for(check, statements, self._lesson.code)
         ending = self._attempts.run(selected, check)

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from pghc._sql.loader import Session
+from pghc._sql.loader import PsqlSession
 from pghc.errors import BadInput
 
-__all__ = ["DIGEST", "NAME", "USERS_RELATIONS", "Table", "copy", "differing", "tables"]
+__all__ = ["DIGEST", "NAME", "USERS_RELATIONS", "TableDigest", "copy", "differing", "tables"]
 
 #: The schema pghc has the times of `trace`, which differ on purpose.
 USERS_RELATIONS = """pg_class c join pg_namespace n on n.oid = relnamespace
@@ -21,14 +21,14 @@ NAME = "quote_ident(nspname) || '.' || quote_ident(relname)"
 DIGEST = "select count(*) || ' ' || coalesce(sum(hashtextextended(row(t.*)::text, 0)), 0) from only {} t"
 
 
-class Table(NamedTuple):
+class TableDigest(NamedTuple):
     """A table on one primary, with the `DIGEST` of its rows."""
 
     oid: int  # a table keeps it when it is renamed
     digest: str
 
 
-def tables(session: Session, condition: str = "true") -> dict[str, Table]:
+def tables(session: PsqlSession, condition: str = "true") -> dict[str, TableDigest]:
     """The tables on one primary, by name. The session is in a transaction. ``condition``: SQL about pg_class ``c``."""
     query = f"select jsonb_object_agg({NAME}, c.oid::bigint) from {USERS_RELATIONS} and relkind = 'r' and {condition}"
     oids: dict[str, int] = session.value(query) or {}
@@ -39,10 +39,10 @@ def tables(session: Session, condition: str = "true") -> dict[str, Table]:
         queries = ", ".join(f"({DIGEST.format(name)})" for name in names[start : start + 50])
         digests += session.value(f"select array[{queries}]")
         session.execute("rollback to pghc_digests;")  # frees the locks on their indexes, for which there is little room
-    return {name: Table(oids[name], digest) for name, digest in zip(names, digests, strict=True)}
+    return {name: TableDigest(oids[name], digest) for name, digest in zip(names, digests, strict=True)}
 
 
-def differing(primaries: Sequence[Mapping[str, Table]]) -> list[str]:
+def differing(primaries: Sequence[Mapping[str, TableDigest]]) -> list[str]:
     """The tables that all primaries have, with different rows."""
     names = []
     for name in primaries[0]:
@@ -52,7 +52,7 @@ def differing(primaries: Sequence[Mapping[str, Table]]) -> list[str]:
     return names
 
 
-def copy(sessions: Sequence[Session], names: Sequence[str]) -> None:
+def copy(sessions: Sequence[PsqlSession], names: Sequence[str]) -> None:
     """Give these tables the rows of the first primary everywhere, and check it. Raises `BadInput`, `ClusterError`."""
     first, *others = sessions
     with tempfile.TemporaryDirectory(prefix="pghc-") as folder:

@@ -9,12 +9,12 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import TypeVar
 
 from pghc._sql import loader, rules
-from pghc._sql.errors import Locked
-from pghc._sql.loader import Session
+from pghc._sql.errors import LockWaitTimeout
+from pghc._sql.loader import PsqlSession
 from pghc._sql.scripts import Script
 from pghc.cluster import settings
 from pghc.cluster._own_database import equal_rows
-from pghc.cluster._own_database.equal_rows import NAME, USERS_RELATIONS, Table
+from pghc.cluster._own_database.equal_rows import NAME, USERS_RELATIONS, TableDigest
 from pghc.cluster.connections import connected, open_transactions, until_none, value
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.topology import View
@@ -58,7 +58,7 @@ def publishing(verb: str, tables: Sequence[str]) -> str:
 def load(views: Sequence[View], name: str, script: Script, psql: str) -> None:
     """Fill the new database ``name``, which does not replicate yet. Raises `BadInput`, `ClusterError`."""
 
-    def run(session: Session) -> dict[str, Table]:
+    def run(session: PsqlSession) -> dict[str, TableDigest]:
         # Postgres runs a text of plain SQL in one transaction, and psql runs a file statement by statement
         if script.is_plain_text:
             session.execute("begin;")
@@ -101,21 +101,21 @@ def change(views: Sequence[View], name: str, script: Script, psql: str) -> None:
         logging.getLogger(__name__).warning(message, ", ".join(unequal))
 
 
-def _begin(session: Session) -> dict[int, str | None]:
+def _begin(session: PsqlSession) -> dict[int, str | None]:
     """Begin the transaction. Returns the digest of each table by its oid, or None if another client writes it."""
     session.execute(_BEGIN + publishing("drop", session.value(_PUBLISHED)) + _LOCK)
     oids = session.value(f"select array(select c.oid::bigint from {USERS_RELATIONS})")
     return dict.fromkeys(oids) | dict(equal_rows.tables(session, _LOCKED).values())
 
 
-def _migrate(session: Session, script: Script) -> dict[str, Table]:
+def _migrate(session: PsqlSession, script: Script) -> dict[str, TableDigest]:
     """Run the script. Returns the tables that it has created, altered or written."""
     session.run(script, in_transaction=True)
     session.execute("set constraints all immediate;")  # otherwise the commit could fail on one primary
     return equal_rows.tables(session, _WRITTEN)
 
 
-def _check_purpose(script: Script, sessions: Sequence[Session]) -> None:
+def _check_purpose(script: Script, sessions: Sequence[PsqlSession]) -> None:
     """Refuse a text that only changes rows. That is a transaction, and it would bypass replication and the order."""
     rows = r"(insert|update|delete|merge|with|select|begin|commit)\b"
     written = "select sum(n_tup_ins + n_tup_upd + n_tup_del) from pg_stat_xact_user_tables"
@@ -124,7 +124,9 @@ def _check_purpose(script: Script, sessions: Sequence[Session]) -> None:
         raise BadInput("your SQL only changes rows, so it is not a migration", "Run it in one region, or in a writer.")
 
 
-def _was_equal(table: str, before: Sequence[Mapping[int, str | None]], after: Sequence[Mapping[str, Table]]) -> bool:
+def _was_equal(
+    table: str, before: Sequence[Mapping[int, str | None]], after: Sequence[Mapping[str, TableDigest]]
+) -> bool:
     """Whether the table is new, or had the same rows everywhere. Otherwise a copy would overwrite the user's rows."""
     digests = set()
     for old_digests, new_tables in zip(before, after, strict=True):
@@ -132,14 +134,14 @@ def _was_equal(table: str, before: Sequence[Mapping[int, str | None]], after: Se
     return len(digests) == 1 and None not in digests
 
 
-def _finish(session: Session, tables: Sequence[str]) -> str:
+def _finish(session: PsqlSession, tables: Sequence[str]) -> str:
     """Do all that can still fail. Returns the transaction's id."""
     session.execute(publishing("add", tables) + "close pghc_guard;")
     return str(session.value("select pg_current_xact_id()::text"))
 
 
-def _commit(views: Sequence[View], sessions: Sequence[Session], ids: Sequence[str]) -> None:
-    def commit(view: View, session: Session, transaction: str) -> str:
+def _commit(views: Sequence[View], sessions: Sequence[PsqlSession], ids: Sequence[str]) -> None:
+    def commit(view: View, session: PsqlSession, transaction: str) -> str:
         try:
             session.execute("commit;")
         except PghcError:
@@ -168,7 +170,7 @@ def _status(view: View, transaction: str) -> str:
     return ""
 
 
-def _refresh_views(session: Session) -> None:
+def _refresh_views(session: PsqlSession) -> None:
     """Compute the materialized views again, because their tables may have got other rows."""
     session.execute(
         f"select 'refresh materialized view ' || {NAME} from {USERS_RELATIONS} and relkind = 'm' and relispopulated "
@@ -177,7 +179,7 @@ def _refresh_views(session: Session) -> None:
 
 
 @contextmanager
-def _sessions(views: Sequence[View], name: str, psql: str) -> Iterator[list[Session]]:
+def _sessions(views: Sequence[View], name: str, psql: str) -> Iterator[list[PsqlSession]]:
     with ExitStack() as stack:
         sessions = []
         for view in views:
@@ -187,7 +189,7 @@ def _sessions(views: Sequence[View], name: str, psql: str) -> Iterator[list[Sess
         yield sessions
 
 
-def _on_all(do: Callable[[Session], T], sessions: Sequence[Session]) -> list[T]:
+def _on_all(do: Callable[[PsqlSession], T], sessions: Sequence[PsqlSession]) -> list[T]:
     """The results on all primaries at once. An error or Ctrl-C ends all sessions."""
     with ThreadPoolExecutor(len(sessions)) as pool:
         try:
@@ -204,6 +206,8 @@ def _outcome(views: Sequence[View], outcome: str) -> Iterator[None]:
     try:
         yield
     except (BadInput, ClusterError) as error:
-        in_the_way = open_transactions(views[0], error.node) if isinstance(error, Locked) and error.node else ""
+        in_the_way = (
+            open_transactions(views[0], error.node) if isinstance(error, LockWaitTimeout) and error.node else ""
+        )
         kind = BadInput if isinstance(error, BadInput) else ClusterError
         raise kind(f"{outcome}: {error.what}{in_the_way}", error.remedy, node=error.node) from None

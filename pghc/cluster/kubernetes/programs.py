@@ -118,19 +118,19 @@ def run_script(name: str, arguments: Sequence[str], seconds: float, progress: Pr
         raise ClusterError(what or f"cluster/{name} failed with exit code {process.returncode}")
 
 
-class _Line(NamedTuple):
+class _OutputLine(NamedTuple):
     text: str
     is_stderr: bool
 
 
-def _lines(process: subprocess.Popen[str], silence: float, deadline: float) -> Iterator[_Line]:
+def _lines(process: subprocess.Popen[str], silence: float, deadline: float) -> Iterator[_OutputLine]:
     """Each line of both outputs as it arrives. Raises `TimeoutError` at the deadline, or after a ``silence``."""
-    arrived: Queue[_Line | None] = Queue()
+    arrived: Queue[_OutputLine | None] = Queue()
 
     def read(stream: IO[str]) -> None:
         with stream:
             for text in stream:
-                arrived.put(_Line(text, is_stderr=stream is process.stderr))
+                arrived.put(_OutputLine(text, is_stderr=stream is process.stderr))
         arrived.put(None)
 
     streams = [process.stdout, process.stderr]

@@ -35,7 +35,7 @@ class Stalled(TimeoutError):
     """A wait has failed. Its text says after how long, and why it ended."""
 
 
-class _Work(NamedTuple):
+class _ProcessUsage(NamedTuple):
     """What a process and its children have done so far."""
 
     cpu_seconds: float
@@ -56,7 +56,7 @@ class Patience:
         task = asyncio.ensure_future(result)
         began = time.monotonic()
         interval = STALL_SECONDS / 6
-        before = _Work(0.0, 0)
+        before = _ProcessUsage(0.0, 0)
         try:
             while True:
                 await asyncio.wait([task], timeout=interval)
@@ -105,7 +105,7 @@ async def until(condition: Callable[[], Awaitable[bool]]) -> None:
         await asyncio.sleep(min(0.02 + waited / 20, 2))
 
 
-def _work_of(process: Process) -> _Work:
+def _work_of(process: Process) -> _ProcessUsage:
     cpu_seconds, log_bytes = 0.0, 0
     with suppress(*UNREADABLE):
         log_bytes = process.log.stat().st_size
@@ -114,4 +114,4 @@ def _work_of(process: Process) -> _Work:
             with suppress(*UNREADABLE):
                 times = each.cpu_times()
                 cpu_seconds += times.user + times.system + times.children_user + times.children_system
-    return _Work(cpu_seconds, log_bytes)
+    return _ProcessUsage(cpu_seconds, log_bytes)

@@ -1,4 +1,4 @@
-"""The numbers of a batch, and what a transaction in a batch needs besides the `Guard` of any transaction."""
+"""The numbers of a batch, and what a transaction in a batch needs besides the `TransactionGuard` of any transaction."""
 
 import time
 from collections.abc import Callable, Collection
@@ -9,11 +9,11 @@ from ..checks import _FLUSH_AT_COMMIT
 from ..connections import Connection, _set_up, query
 from ..errors import SetupError
 from .arguments import Limits
-from .guard import Guard
-from .line import Line
-from .outcome import Outcome
+from .guard import TransactionGuard
+from .line import WaitingLine
+from .outcome import CommitProgress
 from .primaries import Primaries
-from .session import Session
+from .session import WriterSession
 from .tables import FOOTPRINT
 from .timers import heartbeat
 
@@ -67,7 +67,7 @@ class Batch:
         self._used = len(self.numbers)
 
 
-class BatchGuard(Guard):
+class BatchGuard(TransactionGuard):
     """The guard of one turn. It checks the set-up once for each batch and connection, and the rest for each block."""
 
     def __init__(
@@ -75,11 +75,11 @@ class BatchGuard(Guard):
         primaries: Primaries,
         limits: Limits,
         local: Collection[str] | None,
-        outcome: Outcome,
+        outcome: CommitProgress,
         *,
-        session: Session,
+        session: WriterSession,
         batch: Batch,
-        line: Line,
+        line: WaitingLine,
     ) -> None:
         super().__init__(primaries, limits, local, outcome)
         self.batch = batch
@@ -98,7 +98,7 @@ class BatchGuard(Guard):
             raise
         self._is_checked = True
 
-    def before_taking(self, fill: Callable[[Guard, Row], None]) -> None:
+    def before_taking(self, fill: Callable[[TransactionGuard, Row], None]) -> None:
         self.check()
         self._session.checked_footprints.clear()
         self._session.drop_notifications()

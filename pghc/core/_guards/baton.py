@@ -12,10 +12,10 @@ from ..connections import Connect, Connection
 from ..errors import OrderError
 from .arguments import Limits
 from .batch import Batch, BatchGuard
-from .line import Line
-from .outcome import Outcome
+from .line import WaitingLine
+from .outcome import CommitProgress
 from .primaries import Primaries
-from .session import Session
+from .session import WriterSession
 from .timers import Watchdog
 
 
@@ -33,16 +33,16 @@ class Arguments(NamedTuple):
 class Baton:
     """A batch and a session. Only the caller who has the turn uses them."""
 
-    def __init__(self, writer: Arguments, line: Line) -> None:
+    def __init__(self, writer: Arguments, line: WaitingLine) -> None:
         self.batch = Batch()
         self.is_abandoned = False  # the line has continued with another baton
         self._writer = writer
         self._line = line
-        self._session: Session | None = None  # None during a turn, so that a stuck block can keep its own
+        self._session: WriterSession | None = None  # None during a turn, so that a stuck block can keep its own
         self._watchdog = Watchdog()
 
     @contextmanager
-    def turn(self, deadline: float, outcome: Outcome, leave: Callable[[], None]) -> Iterator[BatchGuard]:
+    def turn(self, deadline: float, outcome: CommitProgress, leave: Callable[[], None]) -> Iterator[BatchGuard]:
         """A guard on the kept connection, or on a new one. ``leave`` passes the turn on if the block is stuck."""
 
         def leave_for_a_stuck_block() -> None:
@@ -55,7 +55,7 @@ class Baton:
             if time.monotonic() >= deadline:  # a new connection would add its connect_timeout
                 raise TimeoutError("the primary did not answer in time")
         kept, self._session = self._session, None
-        session = kept or Session(connect, node_id)
+        session = kept or WriterSession(connect, node_id)
         try:
             primaries = Primaries(session.db, node_id, connect, sequencer, deadline)
             guard = BatchGuard(primaries, limits, local, outcome, session=session, batch=self.batch, line=self._line)
@@ -75,7 +75,7 @@ class Baton:
         """Give up the unused numbers and their locks. If that fails, the other writers fill them as a dead one's."""
         try:
             if self.batch.is_running() or (self.batch.unused and self._session):
-                outcome = Outcome(self._writer.node_id)
+                outcome = CommitProgress(self._writer.node_id)
                 with suppress(OrderError, OSError, psycopg.Error), self.turn(deadline, outcome, lambda: None) as guard:
                     self._writer.give_up(guard.db, self.batch.numbers)
         finally:
@@ -98,7 +98,7 @@ class Baton:
         finally:
             self._keep_or_close(session)
 
-    def _keep_or_close(self, session: Session) -> None:
+    def _keep_or_close(self, session: WriterSession) -> None:
         if session.is_reusable and session.is_idle() and not self.is_abandoned:
             self._session = session
         else:

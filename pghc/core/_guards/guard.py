@@ -11,7 +11,7 @@ from ..checks import _Numbers, check_sequencer, not_nested, still_open
 from ..connections import Connect, Connection, connected, last_entry, query
 from ..errors import NotCommitted
 from .arguments import DEAD_SHARE_OF_PATIENCE, Limits
-from .outcome import Outcome
+from .outcome import CommitProgress
 from .owners import Owners, announce, claim
 from .primaries import Primaries
 from .tables import Tables
@@ -26,25 +26,29 @@ def guarded(
     *,
     local: Collection[str] | None,
     given: Connection | None,
-) -> Iterator["Guard"]:
+) -> Iterator["TransactionGuard"]:
     """The guard of one transaction, on the ``given`` connection or on a new one."""
     deadline = time.monotonic() + limits.timeout
-    outcome = Outcome(node_id)
+    outcome = CommitProgress(node_id)
     with (
         outcome.reported(),
         not_nested(sequencer.path),
         connected(connect, node_id, deadline, given=given) as db,
         outcome.watching(db),
-        closing(Guard(Primaries(db, node_id, connect, sequencer, deadline), limits, local, outcome)) as guard,
+        closing(
+            TransactionGuard(Primaries(db, node_id, connect, sequencer, deadline), limits, local, outcome)
+        ) as guard,
     ):
         guard.check()
         yield guard
 
 
-class Guard:
+class TransactionGuard:
     """All that a transaction needs besides the four rules. ``db`` is its connection."""
 
-    def __init__(self, primaries: Primaries, limits: Limits, local: Collection[str] | None, outcome: Outcome) -> None:
+    def __init__(
+        self, primaries: Primaries, limits: Limits, local: Collection[str] | None, outcome: CommitProgress
+    ) -> None:
         self.db = primaries.db
         self._primaries = primaries
         self._node_id = primaries.node_id
@@ -73,7 +77,7 @@ class Guard:
 
     # Rule 1
 
-    def before_taking(self, fill: Callable[["Guard", Row], None]) -> None:
+    def before_taking(self, fill: Callable[["TransactionGuard", Row], None]) -> None:
         """Catch up with the numbers that others have taken, and show that this writer is about to own one."""
         self._taken_before = self._sequencer.last(self.seconds_left())
         self._catch_up(fill)
@@ -83,7 +87,7 @@ class Guard:
         """Show the other writers that the owner of ``numbers`` is alive."""
         claim(self.db, self._taken_before, *numbers)
 
-    def _catch_up(self, fill: Callable[["Guard", Row], None]) -> None:
+    def _catch_up(self, fill: Callable[["TransactionGuard", Row], None]) -> None:
         """Wait while this primary lags. So a retry during an outage does not abandon one more number, either."""
         usual_age = min(self._limits.patience, self._limits.old_age)
         last = self._start.last

@@ -22,7 +22,7 @@ class Place:
         self.turn = threading.Event()
 
 
-class Line:
+class WaitingLine:
     """Gives the turn to one place at a time, its ``holder``.
 
     ``next_turn_is_long`` tells whether the next caller must wait for other regions. ``on_overdue`` is called before the

@@ -14,7 +14,7 @@ MAYBE = "It may have committed. Retry only if it is idempotent."
 
 
 @dataclass
-class Outcome:
+class CommitProgress:
     """How far a transaction has come, which decides what an exception means."""
 
     node_id: str

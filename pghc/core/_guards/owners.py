@@ -46,7 +46,7 @@ def statement_to_own(numbers: range, *, release_others: bool) -> str:
     return f"{release}; {lock}" if release_others else lock
 
 
-class _Survey(NamedTuple):
+class _LiveOwners(NamedTuple):
     """On one primary, no session owns any number to ``up_to`` but the ``alive`` ones."""
 
     up_to: int
@@ -66,7 +66,7 @@ class Owners:
         self._sequencer = sequencer
         self._open_primary = open_primary
         self._deadline = deadline
-        self._surveys: dict[str, _Survey] = {}
+        self._surveys: dict[str, _LiveOwners] = {}
         self._connections = ExitStack()
 
     def close(self) -> None:
@@ -104,7 +104,7 @@ class Owners:
                 self._surveys.pop(entry.node_id, None)
                 raise
 
-    def _survey(self, there: Connection) -> _Survey:
+    def _survey(self, there: Connection) -> _LiveOwners:
         taken = self._sequencer.last(self._deadline - time.monotonic())  # first: a writer locks before it asks
         up_to, alive = taken, set()
         for kind, number in query(there, LOCKS, OWNS, ASKS).fetchall():
@@ -112,4 +112,4 @@ class Owners:
                 alive.add(number)
             else:
                 up_to = min(up_to, number)
-        return _Survey(up_to, alive, there)
+        return _LiveOwners(up_to, alive, there)

@@ -34,7 +34,7 @@ _CLOSED = PGconn.connect_start(b"=")  # libpq refuses this address before it ope
 _CLOSED.finish()
 
 
-class Session:
+class WriterSession:
     """A new connection to the writer's primary, ``db``. It is closed after a turn unless it ``is_reusable``."""
 
     def __init__(self, connect: Connect, node_id: str) -> None:

@@ -106,7 +106,7 @@ class Written(NamedTuple):
     has_rows: bool  # false if the transaction has only altered it
 
 
-class _Answer(NamedTuple):
+class _MissingTables(NamedTuple):
     """Which of the ``added`` tables each of the ``others`` lacked when it last answered."""
 
     added: set[tuple[int, str]]
@@ -115,7 +115,7 @@ class _Answer(NamedTuple):
     expires: float
 
 
-_answers: WeakKeyDictionary[_Numbers, dict[str, _Answer]] = WeakKeyDictionary()
+_answers: WeakKeyDictionary[_Numbers, dict[str, _MissingTables]] = WeakKeyDictionary()
 
 
 class Tables:
@@ -142,7 +142,7 @@ class Tables:
         for other, received in replies.items():
             lacking[other] = tables - received
         settled = replies.keys() == others and not any(lacking.values())
-        self._answers[self._node_id] = _Answer(added, others, lacking, math.inf if settled else retry)
+        self._answers[self._node_id] = _MissingTables(added, others, lacking, math.inf if settled else retry)
 
     def check(self) -> None:
         """Raise `SetupError` for a write that is certainly a mistake, and log one that may be."""

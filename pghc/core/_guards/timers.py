@@ -9,7 +9,7 @@ from typing import NamedTuple
 import psycopg
 
 from ..connections import Connection, query
-from .session import Session
+from .session import WriterSession
 
 #: How often the watchdog looks at the clock and the session.
 WATCH_SECONDS = 0.05
@@ -17,8 +17,8 @@ WATCH_SECONDS = 0.05
 HEARTBEAT_SECONDS = 0.5
 
 
-class _Watch(NamedTuple):
-    session: Session
+class _SessionDeadline(NamedTuple):
+    session: WriterSession
     deadline: float
     then: Callable[[], None]
 
@@ -27,14 +27,16 @@ class Watchdog:
     """Watches one turn at a time. Its thread serves consecutive turns, and ends in the first pause."""
 
     def __init__(self) -> None:
-        self._watch: _Watch | None = None
+        self._watch: _SessionDeadline | None = None
         self._has_thread = False
         self._deciding = threading.Lock()  # after a turn, its session may be another caller's
 
     @contextmanager
-    def watching(self, session: Session, deadline: float, then: Callable[[], None] = lambda: None) -> Iterator[None]:
+    def watching(
+        self, session: WriterSession, deadline: float, then: Callable[[], None] = lambda: None
+    ) -> Iterator[None]:
         """Shut the session and call ``then``, at the deadline or once the server has ended its transaction."""
-        watch = _Watch(session, deadline, then)
+        watch = _SessionDeadline(session, deadline, then)
         try:
             with self._deciding:
                 self._watch = watch

@@ -11,8 +11,8 @@ from ..checks import not_nested
 from ..errors import SetupError
 from .batch import BatchGuard
 from .baton import Arguments, Baton
-from .line import Line, Place
-from .outcome import Outcome
+from .line import Place, WaitingLine
+from .outcome import CommitProgress
 
 
 class Turns:
@@ -21,7 +21,7 @@ class Turns:
     def __init__(self, writer: Arguments) -> None:
         self._writer = writer
         self._limits = writer.limits
-        self._line = Line(writer.limits.timeout, self._next_turn_is_long, self._replace_baton)
+        self._line = WaitingLine(writer.limits.timeout, self._next_turn_is_long, self._replace_baton)
         self._baton = Baton(writer, self._line)
         self._is_closed = False
         self._process = os.getpid()
@@ -32,7 +32,7 @@ class Turns:
         self._refuse_misuse()
         place = Place()
         deadline = place.came + self._limits.timeout
-        outcome = Outcome(self._writer.node_id)
+        outcome = CommitProgress(self._writer.node_id)
         with outcome.reported(), not_nested(self._writer.sequencer.path):
             try:
                 self._line.join(place)

@@ -28,27 +28,27 @@ _SESSION = f"""{SAME_TEXT_EVERYWHERE}; set local transaction_read_only = on; set
     set local jit = off; set local stats_fetch_consistency = none; set local check_function_bodies = on"""
 
 _QUERIES: dict[type, str] = {
-    rows.Server: queries.SERVER,
+    rows.ServerRow: queries.SERVER,
     rows.LeftOrigin: queries.LEFT_ORIGINS,
     rows.Setting: queries.SETTINGS,
     rows.Role: queries.ROLES,
-    rows.Relation: queries.RELATIONS,
-    rows.Column: queries.COLUMNS,
-    rows.Key: queries.KEYS,
+    rows.RelationRow: queries.RELATIONS,
+    rows.ColumnRow: queries.COLUMNS,
+    rows.KeyRow: queries.KEYS,
     rows.ExpressionIndex: queries.EXPRESSION_INDEXES,
     rows.Constraint: queries.CONSTRAINTS,
     rows.UserType: queries.TYPES,
     rows.Function: queries.FUNCTIONS,
     rows.HiddenName: queries.HIDDEN_NAMES,
     rows.Overload: queries.OVERLOADS,
-    rows.Call: queries.CALLS,
+    rows.FunctionUse: queries.CALLS,
     rows.Trigger: queries.TRIGGERS,
     rows.SequenceRow: queries.SEQUENCES,
     rows.Publication: queries.PUBLICATIONS,
     rows.Slot: queries.SLOTS,
     rows.Subscription: queries.SUBSCRIPTIONS,
     rows.MissingRight: queries.RIGHTS,
-    rows.Worker: queries.WORKERS,
+    rows.WorkerRow: queries.WORKERS,
 }
 
 Row = TypeVar("Row")
@@ -56,7 +56,7 @@ Row = TypeVar("Row")
 Fields = dict[str, Any]
 
 
-class Primary:
+class PrimaryCatalog:
     """The catalog of one primary. Raises `psycopg.Error` if it cannot be read."""
 
     def __init__(self, node: str, db: psycopg.Connection[Any], local: Collection[str], timeout: float) -> None:
@@ -68,25 +68,25 @@ class Primary:
         def read(row_type: type[Row]) -> list[Row]:
             return [row_type(**fields) for fields in results[row_type]]
 
-        [self.server] = read(rows.Server)
+        [self.server] = read(rows.ServerRow)
         self.left_origins = read(rows.LeftOrigin)
         self.subscriptions = read(rows.Subscription)
         self.sequences = [_sequence(fields) for fields in results[rows.SequenceRow]]
         self.settings = {setting.name: setting for setting in read(rows.Setting)}
         self.roles = {role.name: role for role in read(rows.Role)}
-        self.relations = {relation.name: relation for relation in read(rows.Relation)}
+        self.relations = {relation.name: relation for relation in read(rows.RelationRow)}
         self.types = {user_type.name: user_type for user_type in read(rows.UserType)}
         self.functions = {function.name: function for function in read(rows.Function)}
         self.publications = {publication.name: publication for publication in read(rows.Publication)}
         self.slots = {slot.name: slot for slot in read(rows.Slot)}
-        self.errors_at_start = {worker.subscription: worker.errors for worker in read(rows.Worker)}
+        self.errors_at_start = {worker.subscription: worker.errors for worker in read(rows.WorkerRow)}
 
-        self.columns = _grouped(read(rows.Column), lambda column: column.table)
-        self.keys = _grouped(read(rows.Key), lambda key: key.table)
+        self.columns = _grouped(read(rows.ColumnRow), lambda column: column.table)
+        self.keys = _grouped(read(rows.KeyRow), lambda key: key.table)
         self.expression_indexes = _grouped(read(rows.ExpressionIndex), lambda index: index.table)
         self.constraints = _grouped(read(rows.Constraint), lambda constraint: constraint.table)
         self.triggers = _grouped(read(rows.Trigger), lambda trigger: trigger.table)
-        self.calls = _grouped(read(rows.Call), lambda call: call.table)
+        self.calls = _grouped(read(rows.FunctionUse), lambda call: call.table)
         self.missing_rights = _grouped(read(rows.MissingRight), lambda right: right.subscription)
 
         self.hidden_named = _grouped(read(rows.HiddenName), lambda hidden: hidden.bare_name)
@@ -97,7 +97,7 @@ class Primary:
         #: The relations and sequences that ``local`` names, and those of its names that match nothing here.
         self.local, self.unknown_local = self._find_local(local)
         #: The tables that must replicate.
-        self.tables: dict[str, rows.Relation] = {}
+        self.tables: dict[str, rows.RelationRow] = {}
         for name, relation in self.relations.items():
             if relation.kind in (RelationKind.TABLE, RelationKind.PARTITIONED) and name not in self.local:
                 self.tables[name] = relation
@@ -162,7 +162,7 @@ class Primary:
 
     def _find_local(self, local: Collection[str]) -> tuple[set[str], set[str]]:
         found, unknown = set(), set(local)
-        candidates: list[rows.Relation | rows.SequenceRow] = [*self.relations.values(), *self.sequences]
+        candidates: list[rows.RelationRow | rows.SequenceRow] = [*self.relations.values(), *self.sequences]
         for candidate in candidates:
             spellings = {candidate.name, candidate.bare_name, f"{candidate.bare_schema}.{candidate.bare_name}"}
             if candidate.bare_schema == LAB_SCHEMA or spellings.intersection(local):

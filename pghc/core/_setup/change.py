@@ -90,7 +90,7 @@ TOUCHED = f"""select c.oid::regclass::text, relkind = 'f',
 CHECKSUM = 'select count(*), sum(hashtextextended(to_jsonb(t.*)::text collate "C", 0))::text from only {table} t'
 
 
-class Node(NamedTuple):
+class ChangeTarget(NamedTuple):
     name: str
     db: Connection
 
@@ -120,7 +120,7 @@ def change_schema(
     """
     check_arguments("change_schema()", primaries, local, timeout)
     scripts = _scripts(ddl)
-    nodes = [Node(name, db) for name, db in primaries.items()]
+    nodes = [ChangeTarget(name, db) for name, db in primaries.items()]
     _check_arguments(nodes, local, lock_timeout)
     deadline = time.monotonic() + timeout
     with ExitStack() as stack:
@@ -168,7 +168,7 @@ def _scripts(ddl: object) -> list[str]:
     return scripts
 
 
-def _check_arguments(nodes: list[Node], local: Collection[str], lock_timeout: float) -> None:
+def _check_arguments(nodes: list[ChangeTarget], local: Collection[str], lock_timeout: float) -> None:
     if not 0.001 <= lock_timeout <= 86_400:
         raise SetupError("The lock_timeout is out of range. Use 0.001 to 86,400 s.")
     if "chain" in local or "public.chain" in local:
@@ -181,7 +181,7 @@ def _check_arguments(nodes: list[Node], local: Collection[str], lock_timeout: fl
             raise SetupError(f"{what}. {UNCHANGED}. Open it with autocommit=True.")
 
 
-def _check_primary(node: Node) -> None:
+def _check_primary(node: ChangeTarget) -> None:
     check_table(node.db, node.name)
     for subscription, is_usable in node.run(SUBSCRIPTIONS):
         if not is_usable:
@@ -189,7 +189,7 @@ def _check_primary(node: Node) -> None:
             raise SetupError(f"{what}. {UNCHANGED}. Run the repairs of check_setup() first.")
 
 
-def _check_none_is_left_out(node: Node, given: int) -> None:
+def _check_none_is_left_out(node: ChangeTarget, given: int) -> None:
     expected = 1 + len(node.run(SUBSCRIPTIONS))
     if given < expected:
         what = f"{node.name}: its subscriptions show {expected} primaries, but change_schema() got {given}"
@@ -197,7 +197,7 @@ def _check_none_is_left_out(node: Node, given: int) -> None:
 
 
 @contextmanager
-def _explained(node: Node) -> Iterator[None]:
+def _explained(node: ChangeTarget) -> Iterator[None]:
     """Say which primary has failed before the first commit."""
     try:
         yield
@@ -210,7 +210,7 @@ def _explained(node: Node) -> Iterator[None]:
 
 
 @contextmanager
-def _one_at_a_time(node: Node) -> Iterator[None]:
+def _one_at_a_time(node: ChangeTarget) -> Iterator[None]:
     [(is_free,)] = node.run(f"select pg_try_advisory_lock{CHANGE_LOCK}")
     if not is_free:
         what = f"{node.name}: another change_schema() is running, or two node_ids lead to this database"
@@ -223,7 +223,7 @@ def _one_at_a_time(node: Node) -> Iterator[None]:
 
 
 @contextmanager
-def _not_replicated(node: Node) -> Iterator[None]:
+def _not_replicated(node: ChangeTarget) -> Iterator[None]:
     """Give this session's transactions an origin. A subscription with origin = none then fetches none of their rows."""
     [(name, has_origin)] = node.run(f"select {OWN_ORIGIN}, {HAS_ORIGIN}")
     if has_origin:
@@ -248,12 +248,12 @@ def _not_replicated(node: Node) -> Iterator[None]:
         _drop_origin(node, name)
 
 
-def _drop_origin(node: Node, name: str) -> None:
+def _drop_origin(node: ChangeTarget, name: str) -> None:
     with suppress(psycopg.Error):  # a later change drops it, or check_setup() reports it
         node.run(f"select pg_replication_origin_drop({literal(name)})")
 
 
-def _restore_settings(node: Node, before: list[TupleRow]) -> None:
+def _restore_settings(node: ChangeTarget, before: list[TupleRow]) -> None:
     """A SET of the migration must not outlast it. For example, session_replication_role turns off foreign keys."""
     try:
         for name, value in set(before).difference(node.run(SETTINGS)):
@@ -262,13 +262,13 @@ def _restore_settings(node: Node, before: list[TupleRow]) -> None:
         node.db.close()
 
 
-def _roll_back(node: Node) -> None:
+def _roll_back(node: ChangeTarget) -> None:
     if node.db.info.transaction_status != TransactionStatus.IDLE:
         with suppress(psycopg.Error):  # the server rolls back when the connection ends
             node.run("rollback")
 
 
-def _begin_at_one_entry(nodes: list[Node], deadline: float, lock_timeout: float) -> int:
+def _begin_at_one_entry(nodes: list[ChangeTarget], deadline: float, lock_timeout: float) -> int:
     """Begin a transaction on each primary when all have the same last entry, and return it. No later one can arrive."""
     give_up = min(deadline, time.monotonic() + CATCH_UP_SECONDS)
     while True:
@@ -288,14 +288,14 @@ def _begin_at_one_entry(nodes: list[Node], deadline: float, lock_timeout: float)
         time.sleep(POLL_SECONDS)
 
 
-def _begin_without_writers(node: Node, lock_timeout: float) -> None:
+def _begin_without_writers(node: ChangeTarget, lock_timeout: float) -> None:
     with _explained(node):
         node.run("begin isolation level read committed")
         node.run(f"set local lock_timeout = {milliseconds(lock_timeout)}")
         node.run("lock table public.chain in exclusive mode")
 
 
-def _last_entries(nodes: list[Node]) -> dict[str, int]:
+def _last_entries(nodes: list[ChangeTarget]) -> dict[str, int]:
     ends = {}
     for node in nodes:
         with _explained(node):
@@ -303,7 +303,7 @@ def _last_entries(nodes: list[Node]) -> dict[str, int]:
     return ends
 
 
-def _migrate(node: Node, scripts: list[str], deadline: float) -> None:
+def _migrate(node: ChangeTarget, scripts: list[str], deadline: float) -> None:
     """Run the scripts with the session's own settings, such as its time zone.
 
     They run in PL/pgSQL's EXECUTE, so that Postgres itself refuses a COMMIT among their statements.
@@ -324,7 +324,7 @@ def _migrate(node: Node, scripts: list[str], deadline: float) -> None:
     node.run(f"select set_config('role', {literal(role)}, false)")  # the steps after a SET ROLE need the superuser
 
 
-def _checksums(node: Node, local: Collection[str]) -> dict[str, TupleRow]:
+def _checksums(node: ChangeTarget, local: Collection[str]) -> dict[str, TupleRow]:
     node.run(f"{SAME_TEXT_EVERYWHERE}; set local row_security = off")
     checksums = {}
     for table, is_foreign, names in node.run(TOUCHED):
@@ -349,7 +349,7 @@ def _check_equal(checksums: dict[str, dict[str, TupleRow]]) -> None:
             )
 
 
-def _commit(nodes: list[Node]) -> None:
+def _commit(nodes: list[ChangeTarget]) -> None:
     """A failure does not stop the other commits, because the failed one may have happened, too."""
     committed, failures = [], {}
     for node in nodes:
@@ -375,7 +375,7 @@ def _half_committed(what: str, committed: list[str]) -> str:
     )
 
 
-def _refresh(node: Node) -> Iterator[Problem]:
+def _refresh(node: ChangeTarget) -> Iterator[Problem]:
     """A subscription ignores a new table until it is refreshed. Every primary has that table's rows already."""
     try:
         for subscription, _ in node.run(SUBSCRIPTIONS):
@@ -385,7 +385,7 @@ def _refresh(node: Node) -> Iterator[Problem]:
         yield Problem(node.name, "unreplicated", f"{what} Remove the cause, and run the repairs of check_setup().")
 
 
-def _early_writers(nodes: list[Node], entry: int, new_tables: set[str]) -> Iterator[Problem]:
+def _early_writers(nodes: list[ChangeTarget], entry: int, new_tables: set[str]) -> Iterator[Problem]:
     """The locks end with the commit, and a refresh cannot run before it. A writer that has waited gets in between."""
     for node in nodes:
         with suppress(psycopg.Error):  # check_setup() reports such a primary

@@ -8,7 +8,7 @@ from psycopg.pq import TransactionStatus
 
 from ..chain import NODE_ID
 from ..errors import SetupError
-from .catalog import CHAIN, Primary
+from .catalog import CHAIN, PrimaryCatalog
 from .differences import check_differences
 from .functions import check_functions
 from .links import check_links
@@ -33,7 +33,7 @@ def check_setup(
     """
     check_arguments("check_setup()", primaries, local, timeout)
     problems: list[Problem] = []
-    readable: list[Primary] = []
+    readable: list[PrimaryCatalog] = []
     for node, db in primaries.items():
         problems += _too_new(node, db)
         found = _read(node, db, local, timeout, readable)
@@ -51,7 +51,7 @@ def check_setup(
     return Report(tuple(primaries), tuple(dict.fromkeys(problems)))
 
 
-def _judge(primaries: list[Primary], local: Collection[str], *, complete: bool) -> Iterator[Problem]:
+def _judge(primaries: list[PrimaryCatalog], local: Collection[str], *, complete: bool) -> Iterator[Problem]:
     """The problems, in an order in which their repairs can run. ``complete``: every primary could be read."""
     if complete:
         yield from _unknown_local(primaries, local)
@@ -66,7 +66,7 @@ def _judge(primaries: list[Primary], local: Collection[str], *, complete: bool) 
     yield from check_links(primaries, complete=complete)
 
 
-def _unknown_local(primaries: list[Primary], local: Collection[str]) -> Iterator[Problem]:
+def _unknown_local(primaries: list[PrimaryCatalog], local: Collection[str]) -> Iterator[Problem]:
     unknown = set(local) - {LARGE_OBJECTS}
     for primary in primaries:
         unknown &= primary.unknown_local
@@ -82,15 +82,15 @@ def _too_new(node: str, db: psycopg.Connection[Any]) -> Iterator[Problem]:
 
 
 def _read(
-    node: str, db: psycopg.Connection[Any], local: Collection[str], timeout: float, others: list[Primary]
-) -> Primary | Problem:
+    node: str, db: psycopg.Connection[Any], local: Collection[str], timeout: float, others: list[PrimaryCatalog]
+) -> PrimaryCatalog | Problem:
     """The catalog of a primary, or the reason why it cannot be judged."""
     try:
         version = db.info.server_version // 10_000
         if version < OLDEST_POSTGRES:
             what = f"Postgres {version} has no `origin = none`. Upgrade to Postgres {OLDEST_POSTGRES} or later."
             return Problem(node, "server", what)
-        primary = Primary(node, db, local, timeout)
+        primary = PrimaryCatalog(node, db, local, timeout)
     except psycopg.Error as error:
         return _unread(node, error, timeout)
     if CHAIN in primary.local:

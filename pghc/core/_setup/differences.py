@@ -8,10 +8,21 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic
 
-from .catalog import CHAIN, Primary, Row
+from .catalog import CHAIN, PrimaryCatalog, Row
 from .functions import applied_functions
 from .report import Problem, listed
-from .rows import Column, Constraint, ConstraintKind, Function, Identity, Key, Relation, Server, TypeKind, UserType
+from .rows import (
+    ColumnRow,
+    Constraint,
+    ConstraintKind,
+    Function,
+    Identity,
+    KeyRow,
+    RelationRow,
+    ServerRow,
+    TypeKind,
+    UserType,
+)
 from .tables import identity_of
 
 MIGRATE = "Run the migration that makes them equal."
@@ -21,9 +32,9 @@ MIGRATE = "Run the migration that makes them equal."
 class Mismatch(Generic[Row]):
     """``primary`` has the object ``own``, or none, where ``other`` has the ``usual`` one."""
 
-    primary: Primary
+    primary: PrimaryCatalog
     own: Row | None
-    other: Primary
+    other: PrimaryCatalog
     usual: Row
 
     def problem(self, subject: str, *repair: str, advice: str = "") -> Problem:
@@ -31,8 +42,8 @@ class Mismatch(Generic[Row]):
         return self.primary.problem("difference", f"{subject} {verb} {self.other.node}. {advice}".strip(), *repair)
 
 
-def check_differences(primaries: Sequence[Primary]) -> Iterator[Problem]:
-    tables: dict[str, list[Primary]] = {}  # with the primaries that have each
+def check_differences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+    tables: dict[str, list[PrimaryCatalog]] = {}  # with the primaries that have each
     types: dict[str, UserType] = {}
     for primary in primaries:
         types |= primary.used_types()
@@ -57,13 +68,13 @@ def check_differences(primaries: Sequence[Primary]) -> Iterator[Problem]:
 
 
 def _compare(
-    found: Mapping[Primary, Mapping[str, Row]], essence: Callable[[Row], Hashable] = lambda _: None
+    found: Mapping[PrimaryCatalog, Mapping[str, Row]], essence: Callable[[Row], Hashable] = lambda _: None
 ) -> Iterator[Mismatch[Row]]:
     """The mismatches among objects of equal name. ``essence`` gives the part that must be equal, by default none.
 
     For example, if two primaries have a column as bigint and one as int, the third gets a mismatch.
     """
-    essences_by_name: dict[str, dict[Primary, Hashable]] = {}
+    essences_by_name: dict[str, dict[PrimaryCatalog, Hashable]] = {}
     for primary, objects in found.items():
         for name, row in objects.items():
             essences_by_name.setdefault(name, {})[primary] = essence(row)
@@ -85,18 +96,18 @@ def _normal(definition: str) -> str:
     return without_casts.removesuffix(" NOT VALID")
 
 
-def _without_chain(primary: Primary) -> dict[str, Relation]:
+def _without_chain(primary: PrimaryCatalog) -> dict[str, RelationRow]:
     return {name: table for name, table in primary.tables.items() if name != CHAIN}
 
 
-def _create_schema(primary: Primary, schema: str) -> list[str]:
+def _create_schema(primary: PrimaryCatalog, schema: str) -> list[str]:
     return [] if schema in primary.server.schemas else [f"create schema if not exists {schema}"]
 
 
 # Databases, types and functions
 
 
-def _databases(primaries: Sequence[Primary]) -> Iterator[Problem]:
+def _databases(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     found = {primary: {"database": primary.server} for primary in primaries}
     for mismatch in _compare(found, _locale):
         effect = "Text that is valid or unique on one primary may not be so on the other."
@@ -104,11 +115,11 @@ def _databases(primaries: Sequence[Primary]) -> Iterator[Problem]:
         yield mismatch.problem(f"The encoding or locale ({_locale(mismatch.primary.server)})", advice=advice)
 
 
-def _locale(server: Server) -> str:
+def _locale(server: ServerRow) -> str:
     return f"{server.encoding}, {server.datcollate}, {server.datctype}, provider {server.provider}"
 
 
-def _types(primaries: Sequence[Primary], used: set[str]) -> Iterator[Problem]:
+def _types(primaries: Sequence[PrimaryCatalog], used: set[str]) -> Iterator[Problem]:
     found = {}
     for primary in primaries:
         found[primary] = {name: user_type for name, user_type in primary.types.items() if name in used}
@@ -134,7 +145,7 @@ def _create_type(user_type: UserType) -> str | None:
     return None
 
 
-def _enum_values(primaries: Sequence[Primary], name: str) -> Iterator[Problem]:
+def _enum_values(primaries: Sequence[PrimaryCatalog], name: str) -> Iterator[Problem]:
     found = {}
     for primary in primaries:
         if name in primary.types:
@@ -150,7 +161,7 @@ def _enum_values(primaries: Sequence[Primary], name: str) -> Iterator[Problem]:
         yield mismatch.problem(f"The value {missing} of the type {name}", add)
 
 
-def _functions(primaries: Sequence[Primary]) -> Iterator[Problem]:
+def _functions(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     names = set()
     for primary in primaries:
         for function in applied_functions(primary):
@@ -175,7 +186,7 @@ def _words_of(function: Function) -> tuple[str, ...]:
 # Tables and columns
 
 
-def _tables(primaries: Sequence[Primary]) -> Iterator[Problem]:
+def _tables(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     found = {primary: _without_chain(primary) for primary in primaries}
     for mismatch in _compare(found, lambda table: (table.partition_key, table.bound, tuple(table.ancestors))):
         table = mismatch.usual
@@ -192,7 +203,7 @@ def _tables(primaries: Sequence[Primary]) -> Iterator[Problem]:
         yield mismatch.problem(f"The table {table.name}", *repair, advice=advice)
 
 
-def _create_table(table: Relation, columns: Sequence[Column]) -> str:
+def _create_table(table: RelationRow, columns: Sequence[ColumnRow]) -> str:
     if table.bound:
         create = f"create table {table.name} partition of {table.ancestors[0]} {table.bound}"
     else:
@@ -202,7 +213,7 @@ def _create_table(table: Relation, columns: Sequence[Column]) -> str:
     return create
 
 
-def _create_sequences(source: Primary, columns: Sequence[Column]) -> list[str]:
+def _create_sequences(source: PrimaryCatalog, columns: Sequence[ColumnRow]) -> list[str]:
     """The statements that create the sequences in the defaults of ``columns``, as ``source`` has them."""
     wanted = {(column.table, column.name) for column in columns if not column.identity}
     statements = []
@@ -212,7 +223,7 @@ def _create_sequences(source: Primary, columns: Sequence[Column]) -> list[str]:
     return statements
 
 
-def _columns(primaries: Sequence[Primary], table: str) -> Iterator[Problem]:
+def _columns(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
     """Defaults may differ, because a replicated row brings all its values."""
     found = {}
     for primary in primaries:
@@ -234,16 +245,16 @@ def _columns(primaries: Sequence[Primary], table: str) -> Iterator[Problem]:
             yield mismatch.problem(subject, *_alter_column(own, usual), advice=advice)
 
 
-def _formula(column: Column) -> str | None:
+def _formula(column: ColumnRow) -> str | None:
     """The expression of a generated column."""
     return _normal(column.expression) if column.generated and column.expression else None
 
 
-def _not_null(column: Column) -> str:
+def _not_null(column: ColumnRow) -> str:
     return " not null" if column.not_null else ""
 
 
-def _alter_column(own: Column, usual: Column) -> Iterator[str]:
+def _alter_column(own: ColumnRow, usual: ColumnRow) -> Iterator[str]:
     alter = f"alter table {own.table} alter column {own.name}"
     if own.type != usual.type:
         yield f"{alter} type {usual.type} using {own.name}::text::{usual.bare_type}"
@@ -251,7 +262,7 @@ def _alter_column(own: Column, usual: Column) -> Iterator[str]:
         yield f"{alter} set not null" if usual.not_null else f"{alter} drop not null"
 
 
-def _column_definition(column: Column) -> str:
+def _column_definition(column: ColumnRow) -> str:
     definition = f"{column.name} {column.type}"
     if column.generated:
         storage = "stored" if column.generated == "s" else "virtual"
@@ -266,10 +277,10 @@ def _column_definition(column: Column) -> str:
 
 # Constraints and indexes are compared by their definitions, whatever their names are
 
-ByDefinition = dict[str, Constraint | Key]
+ByDefinition = dict[str, Constraint | KeyRow]
 
 
-def _own_constraints(primary: Primary, table: str) -> ByDefinition:
+def _own_constraints(primary: PrimaryCatalog, table: str) -> ByDefinition:
     """The constraints that need no other table, and the unique indexes."""
     found: ByDefinition = {}
     for constraint in primary.constraints[table]:
@@ -281,7 +292,7 @@ def _own_constraints(primary: Primary, table: str) -> ByDefinition:
     return found
 
 
-def _foreign_keys(primary: Primary, table: str) -> ByDefinition:
+def _foreign_keys(primary: PrimaryCatalog, table: str) -> ByDefinition:
     found: ByDefinition = {}
     for constraint in primary.constraints[table]:
         if constraint.kind == ConstraintKind.FOREIGN_KEY:
@@ -295,12 +306,12 @@ def _after_using(index_definition: str) -> str:
 
 
 def _constraints(
-    primaries: Sequence[Primary], table: str, select: Callable[[Primary, str], ByDefinition]
+    primaries: Sequence[PrimaryCatalog], table: str, select: Callable[[PrimaryCatalog, str], ByDefinition]
 ) -> Iterator[Problem]:
     found = {primary: select(primary, table) for primary in primaries}
     for mismatch in _compare(found):
         primary, usual = mismatch.primary, mismatch.usual
-        if isinstance(usual, Key):
+        if isinstance(usual, KeyRow):
             yield mismatch.problem(f"The unique index {usual.name} of {table}", _create_key(primary, usual))
             continue
         subject = f"The constraint {usual.definition} of {table}"
@@ -310,19 +321,19 @@ def _constraints(
             yield mismatch.problem(subject, _add_constraint(primary, usual))
 
 
-def _create_key(primary: Primary, key: Key) -> str:
+def _create_key(primary: PrimaryCatalog, key: KeyRow) -> str:
     create = key.definition.replace(" ON ONLY ", " ON ", 1)
     name_is_taken = any(own.name == key.name for own in primary.keys[key.table])
     return create.replace(f"INDEX {key.name} ", "INDEX ", 1) if name_is_taken else create
 
 
-def _add_constraint(primary: Primary, constraint: Constraint) -> str:
+def _add_constraint(primary: PrimaryCatalog, constraint: Constraint) -> str:
     name_is_taken = any(own.name == constraint.name for own in primary.constraints[constraint.table])
     name = "" if name_is_taken else f"constraint {constraint.name} "
     return f"alter {constraint.owner_kind} {constraint.table} add {name}{constraint.definition}"
 
 
-def _expression_indexes(primaries: Sequence[Primary], table: str) -> Iterator[Problem]:
+def _expression_indexes(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
     """A row for which an index's expression fails, such as ``1 / balance``, must be refused where it is written."""
     found = {}
     for primary in primaries:
@@ -333,7 +344,7 @@ def _expression_indexes(primaries: Sequence[Primary], table: str) -> Iterator[Pr
         yield mismatch.problem(f"The expression index {index.name} of {table}", create)
 
 
-def _identities(primaries: Sequence[Primary], table: str) -> Iterator[Problem]:
+def _identities(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
     """A primary must send every column of the key by which another one looks for the row."""
     if all(primary.tables[table].identity == Identity.FULL for primary in primaries):
         return

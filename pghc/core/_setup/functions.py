@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from psycopg import errors
 
-from .catalog import Primary
+from .catalog import PrimaryCatalog
 from .report import Problem, first_line, listed
 from .rows import Constraint, ConstraintKind, Function, HiddenName, Overload, UserType
 
@@ -32,7 +32,7 @@ NOT_FOUND = errors.UndefinedFunction, errors.UndefinedTable, errors.UndefinedObj
 Named = Function | HiddenName | Overload | UserType
 
 
-class Token(NamedTuple):
+class BodyToken(NamedTuple):
     """A name, a keyword or an operator in a function's body, with its neighbours."""
 
     qualifier: str | None  # "public" in ``public.digits``
@@ -61,7 +61,7 @@ class Token(NamedTuple):
         return self.before in ("::", "as") or is_declared
 
 
-def check_functions(primary: Primary) -> Iterator[Problem]:
+def check_functions(primary: PrimaryCatalog) -> Iterator[Problem]:
     for check in _checks(primary):
         yield from _unstable(primary, check)
     for function in applied_functions(primary):
@@ -69,7 +69,7 @@ def check_functions(primary: Primary) -> Iterator[Problem]:
             yield from _needs_path(primary, function)
 
 
-def applied_functions(primary: Primary) -> Iterator[Function]:
+def applied_functions(primary: PrimaryCatalog) -> Iterator[Function]:
     """Each function that a subscription may run, directly or through another one."""
     pending = []
     for check in _checks(primary):
@@ -94,7 +94,7 @@ def applied_functions(primary: Primary) -> Iterator[Function]:
                 pending += [callee.name for callee in _callees(primary, token)]
 
 
-def _checks(primary: Primary) -> Iterator[Constraint]:
+def _checks(primary: PrimaryCatalog) -> Iterator[Constraint]:
     """The checks that a subscription runs."""
     for name in [*primary.tables, *primary.used_types()]:
         for constraint in primary.constraints[name]:
@@ -102,7 +102,7 @@ def _checks(primary: Primary) -> Iterator[Constraint]:
                 yield constraint
 
 
-def _unstable(primary: Primary, check: Constraint) -> Iterator[Problem]:
+def _unstable(primary: PrimaryCatalog, check: Constraint) -> Iterator[Problem]:
     """For example, ``check (ends > now())`` can pass here, and fail when the row arrives elsewhere."""
     alter = f"alter {check.owner_kind} {check.table}"
     if check.unstable:
@@ -119,7 +119,7 @@ def _unstable(primary: Primary, check: Constraint) -> Iterator[Problem]:
         yield primary.problem("check", f"{what} {effect}", f"{alter} validate constraint {check.name}")
 
 
-def _needs_path(primary: Primary, function: Function) -> Iterator[Problem]:
+def _needs_path(primary: PrimaryCatalog, function: Function) -> Iterator[Problem]:
     """For example, a function that calls ``digits(phone)`` in place of ``public.digits(phone)``."""
     tokens = [token for token in _tokens(function.body) if token.qualifier is None]
     answer = _validate(primary, function)
@@ -154,7 +154,7 @@ class Validation(NamedTuple):
     error: str = ""
 
 
-def _validate(primary: Primary, function: Function) -> Validation:
+def _validate(primary: PrimaryCatalog, function: Function) -> Validation:
     """Postgres resolves the names of an SQL function without running it, unless its arguments are polymorphic."""
     is_polymorphic = any(name.startswith("any") for name in function.types)
     if function.language != "sql" or not function.body or is_polymorphic:
@@ -165,7 +165,7 @@ def _validate(primary: Primary, function: Function) -> Validation:
     return Validation(resolves=not isinstance(answer, Exception))
 
 
-def _hidden_objects(primary: Primary, token: Token) -> Iterator[Named]:
+def _hidden_objects(primary: PrimaryCatalog, token: BodyToken) -> Iterator[Named]:
     """The user's objects that a token without a qualifier may mean."""
     yield from _callees(primary, token)
     if token.may_be_relation or token.is_operator:
@@ -174,7 +174,7 @@ def _hidden_objects(primary: Primary, token: Token) -> Iterator[Named]:
         yield from primary.types_named[token.text]
 
 
-def _callees(primary: Primary, token: Token) -> Iterator[Function]:
+def _callees(primary: PrimaryCatalog, token: BodyToken) -> Iterator[Function]:
     """The user's functions that a token may call. A bare ``length(...)`` is taken for the built-in one."""
     if not token.is_called:
         return
@@ -183,7 +183,7 @@ def _callees(primary: Primary, token: Token) -> Iterator[Function]:
             yield function
 
 
-def _overloads(primary: Primary, function: Function, tokens: list[Token]) -> Iterator[Overload]:
+def _overloads(primary: PrimaryCatalog, function: Function, tokens: list[BodyToken]) -> Iterator[Overload]:
     """The user's operators with a built-in name that a function may mean, because it handles their types.
 
     For example, ``->`` counts in a function with an argument of the type hstore, but not in one with jsonb.
@@ -199,7 +199,7 @@ def _overloads(primary: Primary, function: Function, tokens: list[Token]) -> Ite
                 yield operator
 
 
-def _tokens(body: str) -> Iterator[Token]:
+def _tokens(body: str) -> Iterator[BodyToken]:
     """The tokens of a function's body, except comments, strings and the qualifiers themselves."""
     texts = ["", ""]
     for found in TOKEN.finditer(body):
@@ -212,4 +212,4 @@ def _tokens(body: str) -> Iterator[Token]:
     for place in range(2, len(texts) - 1):
         earlier, before, text, after = texts[place - 2 : place + 2]
         if after != ".":
-            yield Token(earlier if before == "." else None, before, text, after)
+            yield BodyToken(earlier if before == "." else None, before, text, after)

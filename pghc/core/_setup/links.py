@@ -6,10 +6,10 @@ from itertools import permutations
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from .catalog import CHAIN, LAB_SCHEMA, Primary, literal
+from .catalog import CHAIN, LAB_SCHEMA, PrimaryCatalog, literal
 from .report import Problem, listed
 from .rows import Publication, RelationKind
-from .streams import Stream, check_streams, find_streams
+from .streams import ReplicationStream, check_streams, find_streams
 
 NOT_COPIED = "The repair copies no rows, so compare the primaries' rows afterwards."
 
@@ -17,9 +17,9 @@ NOT_COPIED = "The repair copies no rows, so compare the primaries' rows afterwar
 LONGEST_NAME = 63
 
 
-def check_links(primaries: Sequence[Primary], *, complete: bool) -> Iterator[Problem]:
+def check_links(primaries: Sequence[PrimaryCatalog], *, complete: bool) -> Iterator[Problem]:
     """``complete``: whether these are all primaries that the caller has named."""
-    streams: dict[tuple[Primary, Primary], Stream] = {}
+    streams: dict[tuple[PrimaryCatalog, PrimaryCatalog], ReplicationStream] = {}
     for target in primaries:
         sources = [primary for primary in primaries if primary is not target]
         for found in find_streams(target, sources, complete=complete):
@@ -51,7 +51,7 @@ def check_links(primaries: Sequence[Primary], *, complete: bool) -> Iterator[Pro
     yield from check_streams(should_run)
 
 
-def _second_stream(first: Stream, second: Stream) -> Problem:
+def _second_stream(first: ReplicationStream, second: ReplicationStream) -> Problem:
     what = f"The subscriptions {first.name} and {second.name} both come from {second.source.node}."
     effect = "An entry and its changes must arrive once, in one stream. Let both catch up before the repair."
     return second.target.problem("subscription", f"{what} {effect}", f"drop subscription {second.name}")
@@ -60,7 +60,7 @@ def _second_stream(first: Stream, second: Stream) -> Problem:
 # Publications
 
 
-def _widest_publication(source: Primary) -> str:
+def _widest_publication(source: PrimaryCatalog) -> str:
     """The publication that a new subscription should use."""
     with_chain = []
     for publication in source.publications.values():
@@ -78,7 +78,7 @@ def _sent_tables(publications: Sequence[Publication]) -> set[str]:
     return sent
 
 
-def _unpublished(source: Primary, publications: Sequence[Publication]) -> list[str]:
+def _unpublished(source: PrimaryCatalog, publications: Sequence[Publication]) -> list[str]:
     sent = _sent_tables(publications)
     missing = []
     for table in source.tables.values():
@@ -87,14 +87,14 @@ def _unpublished(source: Primary, publications: Sequence[Publication]) -> list[s
     return missing
 
 
-def _create_publication(source: Primary, name: str) -> str:
+def _create_publication(source: PrimaryCatalog, name: str) -> str:
     if not source.local:
         return f"create publication {name} for all tables"
     roots = [table.name for table in source.tables.values() if not table.ancestors]
     return f"create publication {name} for table {listed(roots)}"
 
 
-def _publications(source: Primary, names: Sequence[str]) -> Iterator[Problem]:
+def _publications(source: PrimaryCatalog, names: Sequence[str]) -> Iterator[Problem]:
     """The problems of the publications that one subscription reads."""
     for name in names:
         if name not in source.publications:
@@ -113,7 +113,7 @@ def _publications(source: Primary, names: Sequence[str]) -> Iterator[Problem]:
         yield source.problem("publication", what, add)
 
 
-def _sends_local_tables(source: Primary, publication: Publication) -> Iterator[Problem]:
+def _sends_local_tables(source: PrimaryCatalog, publication: Publication) -> Iterator[Problem]:
     local = [name for name in publication.tables if name in source.local and not name.startswith(f"{LAB_SCHEMA}.")]
     if not local:
         return
@@ -126,7 +126,7 @@ def _sends_local_tables(source: Primary, publication: Publication) -> Iterator[P
     yield source.problem("publication", f"{what} {effect}", repair)
 
 
-def _publication_options(source: Primary, publication: Publication) -> Iterator[Problem]:
+def _publication_options(source: PrimaryCatalog, publication: Publication) -> Iterator[Problem]:
     subject = f"The publication {publication.name}"
     alter = f"alter publication {publication.name}"
     replicated = [source.tables[name] for name in publication.tables if name in source.tables]
@@ -145,14 +145,14 @@ def _publication_options(source: Primary, publication: Publication) -> Iterator[
         yield source.problem("publication", what, f"{alter} set (publish_generated_columns = none)")
 
 
-def _has_generated_column(primary: Primary, table: str) -> bool:
+def _has_generated_column(primary: PrimaryCatalog, table: str) -> bool:
     return any(column.generated for column in primary.columns[table])
 
 
 # Subscriptions
 
 
-def _ignored_tables(stream: Stream) -> Iterator[Problem]:
+def _ignored_tables(stream: ReplicationStream) -> Iterator[Problem]:
     """A subscription drops the rows of a table that was not published when it was last refreshed."""
     source, target, subscription = stream
     publications = [source.publications[name] for name in subscription.publications if name in source.publications]
@@ -167,7 +167,7 @@ def _ignored_tables(stream: Stream) -> Iterator[Problem]:
         yield target.problem("stopped", f"{what} Write nothing until it has. If it does not, see the server's log.")
 
 
-def _options(stream: Stream) -> Iterator[Problem]:
+def _options(stream: ReplicationStream) -> Iterator[Problem]:
     source, target, subscription = stream
     subject = f"The subscription {stream.name}"
     alter = f"alter subscription {stream.name}"
@@ -187,7 +187,7 @@ def _options(stream: Stream) -> Iterator[Problem]:
         yield target.problem("stopped", f"{subject} from {source.node} is disabled.", f"{alter} enable")
 
 
-def _rights(stream: Stream) -> Iterator[Problem]:
+def _rights(stream: ReplicationStream) -> Iterator[Problem]:
     target, owner = stream.target, stream.subscription.owner
     for missing in target.missing_rights[stream.name]:
         table, actor = target.tables.get(missing.table), missing.actor
@@ -211,7 +211,7 @@ def _rights(stream: Stream) -> Iterator[Problem]:
             yield target.problem("rights", f"{what} The repair exempts that role from the policies.", repair)
 
 
-def _missing_subscription(source: Primary, target: Primary) -> Iterator[Problem]:
+def _missing_subscription(source: PrimaryCatalog, target: PrimaryCatalog) -> Iterator[Problem]:
     what = f"No subscription comes from {source.node}."
     if obstacle := _why_no_new_slot(source, target):
         yield target.problem("subscription", f"{what} {obstacle}")
@@ -234,12 +234,12 @@ def _missing_subscription(source: Primary, target: Primary) -> Iterator[Problem]
 # Slots
 
 
-def _has_slot(stream: Stream) -> bool:
+def _has_slot(stream: ReplicationStream) -> bool:
     slot = stream.source.slots.get(stream.subscription.slot or "")
     return slot is not None and not slot.lost
 
 
-def _missing_slot(stream: Stream) -> Iterator[Problem]:
+def _missing_slot(stream: ReplicationStream) -> Iterator[Problem]:
     source, target, subscription = stream
     what = f"The slot of the subscription {stream.name} of {target.node} is missing or invalid."
     if obstacle := _why_no_new_slot(source, target):
@@ -256,7 +256,7 @@ def _missing_slot(stream: Stream) -> Iterator[Problem]:
         yield target.problem("slot", f"The subscription {stream.name} names no slot.", set_slot)
 
 
-def _why_no_new_slot(source: Primary, target: Primary) -> str:
+def _why_no_new_slot(source: PrimaryCatalog, target: PrimaryCatalog) -> str:
     """Why a new slot cannot repair the link. Empty if it can."""
     sent, arrived = _last_entry(source), _last_entry(target)
     if sent is None or arrived is None:
@@ -267,14 +267,14 @@ def _why_no_new_slot(source: Primary, target: Primary) -> str:
     return f"{what} Stop the writers, make the rows of all tables equal, and check again."
 
 
-def _last_entry(primary: Primary) -> int | None:
+def _last_entry(primary: PrimaryCatalog) -> int | None:
     if CHAIN not in primary.tables:
         return 0
     rows = primary.ask_if_allowed("select coalesce(max(zk_id), 0) as last from public.chain")
     return int(rows[0]["last"]) if rows else None
 
 
-def _slot_name(source: Primary, target: Primary) -> str:
+def _slot_name(source: PrimaryCatalog, target: PrimaryCatalog) -> str:
     return f"from_{source.node}_to_{target.node}".replace("-", "_")[:LONGEST_NAME]
 
 

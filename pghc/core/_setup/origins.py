@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 
-from .catalog import Primary, literal
+from .catalog import PrimaryCatalog, literal
 from .report import Problem
 
 
-def check_origins(primary: Primary) -> Iterator[Problem]:
+def check_origins(primary: PrimaryCatalog) -> Iterator[Problem]:
     for name, pid in primary.left_origins:
         what = (
             f"A change_schema() or only_here() has not removed its replication origin {name}. If a pooled session "

@@ -36,7 +36,7 @@ class TypeKind(StrEnum):
     ENUM = "e"
 
 
-class Server(NamedTuple):
+class ServerRow(NamedTuple):
     process: str  # equal for two databases of one server
     dbname: str
     database: str  # the same, quoted
@@ -75,7 +75,7 @@ class Role(NamedTuple):
     settings: list[str]  # such as "synchronous_commit=off"
 
 
-class Relation(NamedTuple):
+class RelationRow(NamedTuple):
     name: str
     schema: str
     bare_name: str
@@ -90,7 +90,7 @@ class Relation(NamedTuple):
     ancestors: list[str]  # of a partition, with its parent first
 
 
-class Column(NamedTuple):
+class ColumnRow(NamedTuple):
     table: str
     name: str
     bare_type: str  # without length and collation
@@ -102,7 +102,7 @@ class Column(NamedTuple):
     expression: str | None  # of the default or the generated value
 
 
-class Key(NamedTuple):
+class KeyRow(NamedTuple):
     """A unique index."""
 
     table: str
@@ -177,7 +177,7 @@ class Overload(NamedTuple):
     falls_back: bool  # without it, Postgres silently casts the operand to a built-in type, such as citext to text
 
 
-class Call(NamedTuple):
+class FunctionUse(NamedTuple):
     table: str
     function: str
 
@@ -266,7 +266,7 @@ class MissingRight(NamedTuple):
     lacks: list[str]  # privileges
 
 
-class Worker(NamedTuple):
+class WorkerRow(NamedTuple):
     subscription: int  # its oid
     received: int | None  # its position in the source's write-ahead log. None if it does not run
     errors: int

@@ -6,9 +6,9 @@ from itertools import combinations
 from math import gcd
 from typing import NamedTuple
 
-from .catalog import Primary, literal
+from .catalog import PrimaryCatalog, literal
 from .report import Problem, listed
-from .rows import FilledColumn, Relation, SequenceRow
+from .rows import FilledColumn, RelationRow, SequenceRow
 
 #: Postgres reads the sequence after it has taken the snapshot of the rows. So concurrent inserts cause no alarm.
 STATE = """select next, {taken} as taken
@@ -19,10 +19,10 @@ OUTERMOST = "(select {aggregate}({column}) from {table} where {column} between {
 ADVANCE = "select setval({literal}, {rounded}({last} / {step}.0)::bigint * {step} + {beyond}, false) from {name}"
 
 
-class Copy(NamedTuple):
+class SequenceCopy(NamedTuple):
     """One primary's copy of a sequence."""
 
-    primary: Primary
+    primary: PrimaryCatalog
     sequence: SequenceRow
     next: int
     taken: bool  # a row has one of its future values
@@ -36,8 +36,8 @@ class Copy(NamedTuple):
         return (self.next, sequence.maximum) if sequence.step > 0 else (sequence.minimum, self.next)
 
 
-def check_sequences(primaries: Sequence[Primary]) -> Iterator[Problem]:
-    copies_by_purpose: defaultdict[str, dict[Primary, Copy]] = defaultdict(dict)
+def check_sequences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+    copies_by_purpose: defaultdict[str, dict[PrimaryCatalog, SequenceCopy]] = defaultdict(dict)
     for primary in primaries:
         readable = []
         for sequence in primary.sequences:
@@ -55,7 +55,7 @@ def check_sequences(primaries: Sequence[Primary]) -> Iterator[Problem]:
         yield from _judge(list(copies.values()), primaries)
 
 
-def _judge(copies: list[Copy], primaries: Sequence[Primary]) -> Iterator[Problem]:
+def _judge(copies: list[SequenceCopy], primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     collide = any(_collide(one, other) for one, other in combinations(copies, 2))
     for copy in copies:
         primary, sequence = copy.primary, copy.sequence
@@ -69,14 +69,14 @@ def _judge(copies: list[Copy], primaries: Sequence[Primary]) -> Iterator[Problem
             yield primary.problem("sequence", what, _advance(copy, step=abs(sequence.step), remainder=copy.next))
 
 
-def _matters(primary: Primary, sequence: SequenceRow) -> bool:
+def _matters(primary: PrimaryCatalog, sequence: SequenceRow) -> bool:
     """Whether its values can reach a replicated table. One without a column can, as by ``select nextval('ticket')``."""
     if sequence.name in primary.local:
         return False
     return not sequence.columns or any(column.table in primary.tables for column in sequence.columns)
 
 
-def _purpose(copy: Copy) -> str:
+def _purpose(copy: SequenceCopy) -> str:
     """The column that a sequence fills, or else its name. ``t_id_seq`` here may be ``t_id_seq1`` there."""
     for column in copy.sequence.columns:
         if column.table in copy.primary.tables:
@@ -84,12 +84,12 @@ def _purpose(copy: Copy) -> str:
     return copy.sequence.name
 
 
-def _keys(primary: Primary, sequence: SequenceRow) -> list[FilledColumn]:
+def _keys(primary: PrimaryCatalog, sequence: SequenceRow) -> list[FilledColumn]:
     return [column for column in sequence.columns if column.is_key and column.table in primary.tables]
 
 
-def _missing_grants(primary: Primary, sequence: SequenceRow) -> list[str]:
-    needed: list[SequenceRow | Relation] = [sequence]
+def _missing_grants(primary: PrimaryCatalog, sequence: SequenceRow) -> list[str]:
+    needed: list[SequenceRow | RelationRow] = [sequence]
     for column in _keys(primary, sequence):
         needed.append(primary.tables[column.table])
     schemas, names = set(), []
@@ -103,13 +103,13 @@ def _missing_grants(primary: Primary, sequence: SequenceRow) -> list[str]:
     return [f"grant usage on schema {listed(sorted(schemas))} to {role}", f"grant select on {listed(names)} to {role}"]
 
 
-def _read_copies(primary: Primary, sequences: list[SequenceRow]) -> Iterator[Copy]:
+def _read_copies(primary: PrimaryCatalog, sequences: list[SequenceRow]) -> Iterator[SequenceCopy]:
     states = primary.ask_all([_state_query(primary, sequence) for sequence in sequences])
     for sequence, [state] in zip(sequences, states, strict=True):
-        yield Copy(primary, sequence, state["next"], state["taken"])
+        yield SequenceCopy(primary, sequence, state["next"], state["taken"])
 
 
-def _state_query(primary: Primary, sequence: SequenceRow) -> str:
+def _state_query(primary: PrimaryCatalog, sequence: SequenceRow) -> str:
     low, high = ("s.next", sequence.maximum) if sequence.step > 0 else (sequence.minimum, "s.next")
     conditions = []
     for key in _keys(primary, sequence):
@@ -117,7 +117,7 @@ def _state_query(primary: Primary, sequence: SequenceRow) -> str:
     return STATE.format(name=sequence.name, step=sequence.step, taken=" or ".join(conditions) or "false")
 
 
-def _collide(one: Copy, other: Copy) -> bool:
+def _collide(one: SequenceCopy, other: SequenceCopy) -> bool:
     """Whether two copies can give out a common value. 1, 4, 7, ... never meets 2, 5, 8, ..., but it meets 2, 4, 6."""
     (low, high), (other_low, other_high) = one.remaining, other.remaining
     if max(low, other_low) > min(high, other_high):
@@ -127,7 +127,7 @@ def _collide(one: Copy, other: Copy) -> bool:
     return (one.next - other.next) % gcd(one.sequence.step, other.sequence.step) == 0
 
 
-def _interleave(copy: Copy, *, place: int, count: int) -> tuple[str, str]:
+def _interleave(copy: SequenceCopy, *, place: int, count: int) -> tuple[str, str]:
     """The statements that give a primary every ``count``-th value. The second of three gets 2, 5, 8, ..."""
     sequence = copy.sequence
     if sequence.step > 0:  # TRUNCATE ... RESTART IDENTITY returns to the start
@@ -139,7 +139,7 @@ def _interleave(copy: Copy, *, place: int, count: int) -> tuple[str, str]:
     return change, _advance(copy, step=count, remainder=place + 1)
 
 
-def _advance(copy: Copy, *, step: int, remainder: int) -> str:
+def _advance(copy: SequenceCopy, *, step: int, remainder: int) -> str:
     """The statement that moves a sequence beyond all rows, to a value with this remainder."""
     sequence = copy.sequence
     if sequence.step > 0:

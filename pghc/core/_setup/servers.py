@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from .catalog import CHAIN, Primary, literal
+from .catalog import CHAIN, PrimaryCatalog, literal
 from .report import Problem, listed
 
 #: The default of `Writer.timeout`.
@@ -27,7 +27,7 @@ def _is_long(value: str) -> bool:
     return seconds == 0 or seconds >= WRITER_TIMEOUT_SECONDS
 
 
-class Rule(NamedTuple):
+class SettingRule(NamedTuple):
     """What a setting must be. The repair sets ``good``, and ``effect`` is that of a wrong value."""
 
     setting: str
@@ -42,31 +42,37 @@ class Rule(NamedTuple):
 
 
 FOR_SERVERS = [
-    Rule("wal_level", "logical", "server", "No other primary can subscribe to this one", needs_restart=True),
-    Rule("fsync", "on", "durability", "A power failure can lose acknowledged transactions"),
-    Rule("full_page_writes", "on", "durability", "A power failure can damage the data on most file systems"),
-    Rule("max_slot_wal_keep_size", "-1", "slot-limit", "After a long outage, a link can lose transactions"),
-    Rule("idle_replication_slot_timeout", "0", "slot-limit", "After a long outage, a link loses transactions"),
-    Rule("wal_sender_timeout", "60s", "time-out", "A link that was cut can hang for hours", lambda ms: ms != "0"),
-    Rule("wal_receiver_timeout", "60s", "time-out", "A link that was cut can hang for hours", lambda ms: ms != "0"),
+    SettingRule("wal_level", "logical", "server", "No other primary can subscribe to this one", needs_restart=True),
+    SettingRule("fsync", "on", "durability", "A power failure can lose acknowledged transactions"),
+    SettingRule("full_page_writes", "on", "durability", "A power failure can damage the data on most file systems"),
+    SettingRule("max_slot_wal_keep_size", "-1", "slot-limit", "After a long outage, a link can lose transactions"),
+    SettingRule("idle_replication_slot_timeout", "0", "slot-limit", "After a long outage, a link loses transactions"),
+    SettingRule(
+        "wal_sender_timeout", "60s", "time-out", "A link that was cut can hang for hours", lambda ms: ms != "0"
+    ),
+    SettingRule(
+        "wal_receiver_timeout", "60s", "time-out", "A link that was cut can hang for hours", lambda ms: ms != "0"
+    ),
 ]
 FOR_WRITERS = [
-    Rule(
+    SettingRule(
         "synchronous_commit",
         good="on",
         kind="durability",
         effect="A crash can lose what this role commits without a writer, or with an older copy of this package",
         accepts=lambda value: not _is_off(value),
     ),
-    Rule("default_transaction_read_only", good="off", kind="role", effect="A writer cannot write", accepts=_is_off),
-    Rule(
+    SettingRule(
+        "default_transaction_read_only", good="off", kind="role", effect="A writer cannot write", accepts=_is_off
+    ),
+    SettingRule(
         "session_replication_role",
         good="origin",
         kind="role",
         effect="Foreign keys and triggers do not hold in a writer's transactions",
         accepts=lambda value: value != "replica",
     ),
-    Rule(
+    SettingRule(
         "idle_session_timeout",
         good="0",
         kind="time-out",
@@ -75,14 +81,14 @@ FOR_WRITERS = [
     ),
 ]
 FOR_SUBSCRIBERS = [
-    Rule(
+    SettingRule(
         "default_transaction_isolation",
         good="read committed",
         kind="role",
         effect="The trigger of a subscription cannot see the previous entry arrive, and stalls for 10 s",
         accepts=lambda value: value.startswith("read "),
     ),
-    Rule(
+    SettingRule(
         "transaction_timeout",
         good="0",
         kind="time-out",
@@ -92,7 +98,7 @@ FOR_SUBSCRIBERS = [
 ]
 
 
-def check_servers(primaries: Sequence[Primary]) -> Iterator[Problem]:
+def check_servers(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     for primary in primaries:
         for rule in FOR_SERVERS:
             if rule.setting in primary.settings and not rule.fits(primary.settings[rule.setting].value):
@@ -101,7 +107,7 @@ def check_servers(primaries: Sequence[Primary]) -> Iterator[Problem]:
         yield from _roles(primary)
 
 
-def _capacity(primary: Primary, links: int) -> Iterator[Problem]:
+def _capacity(primary: PrimaryCatalog, links: int) -> Iterator[Problem]:
     """All databases of a server share its workers and slots."""
     enabled = [subscription for subscription in primary.subscriptions if subscription.enabled]
     workers = primary.server.workers + max(links - len(enabled), 0)
@@ -118,10 +124,10 @@ def _capacity(primary: Primary, links: int) -> Iterator[Problem]:
     for name, need in needs.items():
         if name in primary.settings and int(primary.settings[name].value) < need:
             effect = f"The links of this server need {need}"
-            yield _server_problem(primary, Rule(name, str(need + SPARE), "server", effect, needs_restart=True))
+            yield _server_problem(primary, SettingRule(name, str(need + SPARE), "server", effect, needs_restart=True))
 
 
-def _server_problem(primary: Primary, rule: Rule) -> Problem:
+def _server_problem(primary: PrimaryCatalog, rule: SettingRule) -> Problem:
     setting = primary.settings[rule.setting]
     value = f"{setting.value} {setting.unit}" if setting.unit else setting.value
     what = f"{rule.setting} is {value}. {rule.effect}."
@@ -134,7 +140,7 @@ def _server_problem(primary: Primary, rule: Rule) -> Problem:
     return primary.problem(rule.kind, what, change, "select pg_reload_conf()")
 
 
-def _roles(primary: Primary) -> Iterator[Problem]:
+def _roles(primary: PrimaryCatalog) -> Iterator[Problem]:
     subscriptions = [subscription for subscription in primary.subscriptions if CHAIN in subscription.tables]
     owners = sorted({subscription.owner for subscription in subscriptions})
     for owner in owners:
@@ -150,7 +156,9 @@ def _roles(primary: Primary) -> Iterator[Problem]:
         yield from _role_problems(primary, rule, owners, restart)  # a worker reads its role's settings when it starts
 
 
-def _role_problems(primary: Primary, rule: Rule, roles: Sequence[str], *after_repair: str) -> Iterator[Problem]:
+def _role_problems(
+    primary: PrimaryCatalog, rule: SettingRule, roles: Sequence[str], *after_repair: str
+) -> Iterator[Problem]:
     if rule.setting not in primary.settings:
         return
     for role in roles:
@@ -165,7 +173,7 @@ def _role_problems(primary: Primary, rule: Rule, roles: Sequence[str], *after_re
             yield primary.problem(rule.kind, what, change, *after_repair)
 
 
-def _value_for(primary: Primary, role: str, name: str) -> str | None:
+def _value_for(primary: PrimaryCatalog, role: str, name: str) -> str | None:
     """The value of a setting in a new session of ``role``. None if it is not visible.
 
     For example, a check that connects with ``-c synchronous_commit=on`` finds the server's value only in its files.

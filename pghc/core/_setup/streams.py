@@ -8,9 +8,9 @@ from typing import NamedTuple
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from .catalog import CHAIN, Primary
+from .catalog import CHAIN, PrimaryCatalog
 from .report import Problem, listed
-from .rows import Slot, Subscription, Worker
+from .rows import Slot, Subscription, WorkerRow
 
 POLL_SECONDS = 0.05
 
@@ -20,11 +20,11 @@ LOG = """select encode(pg_read_binary_file(path, greatest(size - 262144, 0), 262
          from coalesce(pg_current_logfile('stderr'), '/proc/self/fd/2') path, pg_stat_file(path, true) where size > 0"""
 
 
-class Stream(NamedTuple):
+class ReplicationStream(NamedTuple):
     """A subscription of ``target``, and the primary that it comes from."""
 
-    source: Primary
-    target: Primary
+    source: PrimaryCatalog
+    target: PrimaryCatalog
     subscription: Subscription
 
     @property
@@ -32,7 +32,9 @@ class Stream(NamedTuple):
         return self.subscription.name
 
 
-def find_streams(target: Primary, sources: Sequence[Primary], *, complete: bool) -> Iterator[Stream | Problem]:
+def find_streams(
+    target: PrimaryCatalog, sources: Sequence[PrimaryCatalog], *, complete: bool
+) -> Iterator[ReplicationStream | Problem]:
     """The subscriptions that write replicated tables, with their sources. Those with the table chain come first.
 
     An address says little, because each server may reach the others by its own names. So the slot decides. For example,
@@ -54,14 +56,14 @@ def find_streams(target: Primary, sources: Sequence[Primary], *, complete: bool)
             yield target.problem("unchecked", f"{what} It assumes {found[0].node}. Check again when the link runs.")
         if found:
             assigned.add(found[0])
-            yield Stream(found[0], target, subscription)
+            yield ReplicationStream(found[0], target, subscription)
         elif complete and subscription.tables:
             name = subscription.name
             what = f"The subscription {name} writes replicated tables, but has no slot on any of these primaries."
             yield target.problem("subscription", f"{what} Give the check every primary, or drop the subscription.")
 
 
-def _relevant_subscriptions(target: Primary) -> list[Subscription]:
+def _relevant_subscriptions(target: PrimaryCatalog) -> list[Subscription]:
     """Those with the table chain come first, then the enabled ones, then the older ones."""
     relevant = []
     for subscription in target.subscriptions:
@@ -70,7 +72,9 @@ def _relevant_subscriptions(target: Primary) -> list[Subscription]:
     return sorted(relevant, key=lambda one: (CHAIN not in one.tables, not one.enabled, one.oid))
 
 
-def _candidates(target: Primary, subscription: Subscription, sources: Sequence[Primary]) -> list[Primary]:
+def _candidates(
+    target: PrimaryCatalog, subscription: Subscription, sources: Sequence[PrimaryCatalog]
+) -> list[PrimaryCatalog]:
     """The primaries that a subscription may come from. Where the slot leaves doubt, its address and name decide.
 
     For example, if two primaries have an idle slot of its name, ``from_us_east`` is taken to come from us-east.
@@ -88,7 +92,9 @@ def _candidates(target: Primary, subscription: Subscription, sources: Sequence[P
     return at_address or in_name or with_slot
 
 
-def _with_slot(target: Primary, subscription: Subscription, sources: Sequence[Primary]) -> list[Primary]:
+def _with_slot(
+    target: PrimaryCatalog, subscription: Subscription, sources: Sequence[PrimaryCatalog]
+) -> list[PrimaryCatalog]:
     """The primaries whose slot this subscription reads. Else those whose slot no other one of ``target`` reads."""
     readers_here = {other.bare_name for other in target.subscriptions}
     read_by_it, free = [], []
@@ -101,7 +107,7 @@ def _with_slot(target: Primary, subscription: Subscription, sources: Sequence[Pr
     return read_by_it or free
 
 
-def _address(target: Primary, subscription: Subscription) -> tuple[object, int, object] | None:
+def _address(target: PrimaryCatalog, subscription: Subscription) -> tuple[object, int, object] | None:
     """Host, port and database of a subscription. Only a superuser may read them, because a password can follow."""
     rows = target.ask_if_allowed(f"select subconninfo from pg_subscription where oid = {subscription.oid}")  # noqa: S608
     if not rows:
@@ -113,7 +119,7 @@ def _address(target: Primary, subscription: Subscription) -> tuple[object, int, 
         return None
 
 
-def check_streams(streams: Sequence[Stream]) -> Iterator[Problem]:
+def check_streams(streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
     """Wait until each stream has passed the point at which its source was when the check began, or has failed."""
     began = time.monotonic()
     while streams:
@@ -135,27 +141,27 @@ def check_streams(streams: Sequence[Stream]) -> Iterator[Problem]:
             time.sleep(POLL_SECONDS)  # a worker sends no notification
 
 
-def _workers(streams: Sequence[Stream]) -> dict[Primary, dict[int, Worker]]:
+def _workers(streams: Sequence[ReplicationStream]) -> dict[PrimaryCatalog, dict[int, WorkerRow]]:
     workers = {}
     for stream in streams:
         if stream.target not in workers:
-            workers[stream.target] = {worker.subscription: worker for worker in stream.target.read_again(Worker)}
+            workers[stream.target] = {worker.subscription: worker for worker in stream.target.read_again(WorkerRow)}
     return workers
 
 
-def _has_caught_up(stream: Stream, worker: Worker) -> bool:
+def _has_caught_up(stream: ReplicationStream, worker: WorkerRow) -> bool:
     """The slot must be in use, too. Otherwise the worker's position may be that in the log of another server."""
     return (worker.received or 0) >= stream.source.server.lsn and _slot_is_read(stream)
 
 
-def _slot_is_read(stream: Stream) -> bool:
+def _slot_is_read(stream: ReplicationStream) -> bool:
     name = stream.subscription.slot or ""
     if stream.source.slots[name].active:
         return True
     return any(slot.name == name and slot.active for slot in stream.source.read_again(Slot))
 
 
-def _late(stream: Stream, worker: Worker) -> Problem:
+def _late(stream: ReplicationStream, worker: WorkerRow) -> Problem:
     source, target, _ = stream
     if not worker.received:
         return _stopped(stream, worker, f"has received nothing within {target.timeout:g} s")
@@ -168,7 +174,7 @@ def _late(stream: Stream, worker: Worker) -> Problem:
     return target.problem("stopped", f"{what} {advice}")
 
 
-def _stopped(stream: Stream, worker: Worker, state: str) -> Problem:
+def _stopped(stream: ReplicationStream, worker: WorkerRow, state: str) -> Problem:
     rows = stream.target.ask_if_allowed(LOG)
     log = bytes.fromhex(rows[0]["bytes"]).decode(errors="replace") if rows else ""
     if error := _last_error(log, stream.subscription):

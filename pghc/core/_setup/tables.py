@@ -4,9 +4,9 @@ import re
 import uuid
 from collections.abc import Collection, Iterator, Sequence
 
-from .catalog import CHAIN, Primary
+from .catalog import CHAIN, PrimaryCatalog
 from .report import Problem, listed
-from .rows import Identity, Key, Relation, RelationKind
+from .rows import Identity, KeyRow, RelationKind, RelationRow
 from .schema import order_trigger, schema_text, without_comments
 
 #: The name by which ``local`` accepts large objects.
@@ -21,7 +21,7 @@ NEVER_REPLICATED: dict[str, str] = {
 }
 
 
-def check_chain(primaries: Sequence[Primary]) -> Iterator[Problem]:
+def check_chain(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     first_with_id: dict[str, str] = {}
     for primary in primaries:
         if CHAIN not in primary.tables:
@@ -39,7 +39,7 @@ def check_chain(primaries: Sequence[Primary]) -> Iterator[Problem]:
         yield from _primary_id(primary, first_with_id)
 
 
-def _order_trigger(primary: Primary) -> Iterator[Problem]:
+def _order_trigger(primary: PrimaryCatalog) -> Iterator[Problem]:
     expected = order_trigger()
     enable = f"alter table {CHAIN} enable always trigger {ORDER_TRIGGER}"
     effect = "Transactions can arrive out of order."
@@ -56,7 +56,7 @@ def _words(code: str) -> list[str]:
     return without_comments(code).split()
 
 
-def _primary_id(primary: Primary, first_with_id: dict[str, str]) -> Iterator[Problem]:
+def _primary_id(primary: PrimaryCatalog, first_with_id: dict[str, str]) -> Iterator[Problem]:
     """Adds the primary to ``first_with_id``, unless an earlier one has its id."""
     comment = primary.server.comment or ""
     new_id = f"comment on table {CHAIN} is 'pghc primary {uuid.uuid4()}'"
@@ -72,7 +72,7 @@ def _primary_id(primary: Primary, first_with_id: dict[str, str]) -> Iterator[Pro
         first_with_id[comment] = primary.node
 
 
-def check_tables(primary: Primary, local: Collection[str]) -> Iterator[Problem]:
+def check_tables(primary: PrimaryCatalog, local: Collection[str]) -> Iterator[Problem]:
     yield from _unreplicated(primary, local)
     published = set()
     for publication in primary.publications.values():
@@ -85,7 +85,7 @@ def check_tables(primary: Primary, local: Collection[str]) -> Iterator[Problem]:
         yield from _foreign_keys(primary, name)
 
 
-def _unreplicated(primary: Primary, local: Collection[str]) -> Iterator[Problem]:
+def _unreplicated(primary: PrimaryCatalog, local: Collection[str]) -> Iterator[Problem]:
     for name, relation in primary.relations.items():
         if name in primary.local:
             continue
@@ -100,7 +100,7 @@ def _unreplicated(primary: Primary, local: Collection[str]) -> Iterator[Problem]
         yield primary.problem("unreplicated", what)
 
 
-def _triggers(primary: Primary, table: str) -> Iterator[Problem]:
+def _triggers(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
     for trigger in primary.triggers[table]:
         if trigger.fires_for_replicated_rows and (table, trigger.name) != (CHAIN, ORDER_TRIGGER):
             what = f"The trigger {trigger.name} of {table} fires for replicated rows. Its writes stay on one primary."
@@ -108,7 +108,7 @@ def _triggers(primary: Primary, table: str) -> Iterator[Problem]:
             yield primary.problem("trigger", what, f"alter table {table} {action} trigger {trigger.name}")
 
 
-def _foreign_keys(primary: Primary, table: str) -> Iterator[Problem]:
+def _foreign_keys(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
     for constraint in primary.constraints[table]:
         if constraint.target and (table in primary.local) != (constraint.target in primary.local):
             what = f"The foreign key {constraint.name} of {table} joins a local table and a replicated one."
@@ -117,7 +117,7 @@ def _foreign_keys(primary: Primary, table: str) -> Iterator[Problem]:
             yield primary.problem("foreign-key", f"{what} {effect}", drop)
 
 
-def identity_of(primary: Primary, table: Relation) -> Key | None:
+def identity_of(primary: PrimaryCatalog, table: RelationRow) -> KeyRow | None:
     """The key by which Postgres finds the row of a replicated update or delete."""
     if table.identity == Identity.NOTHING:
         return None
@@ -128,7 +128,7 @@ def identity_of(primary: Primary, table: Relation) -> Key | None:
     return None
 
 
-def _replica_identity(primary: Primary, table: Relation) -> Iterator[Problem]:
+def _replica_identity(primary: PrimaryCatalog, table: RelationRow) -> Iterator[Problem]:
     why = _why_rows_are_not_found(primary, table)
     if not why:
         return
@@ -145,7 +145,7 @@ def _replica_identity(primary: Primary, table: Relation) -> Iterator[Problem]:
         yield primary.problem("key", f"{what} Add a primary key of ordinary columns that is not deferrable.")
 
 
-def _why_rows_are_not_found(primary: Primary, table: Relation) -> str:
+def _why_rows_are_not_found(primary: PrimaryCatalog, table: RelationRow) -> str:
     """Why a subscription cannot find the row of an update or delete. Empty if it can."""
     identity = identity_of(primary, table)
     if table.identity == Identity.FULL:
@@ -160,11 +160,11 @@ def _why_rows_are_not_found(primary: Primary, table: Relation) -> str:
     return "has no primary key"
 
 
-def _is_generated(primary: Primary, key: Key) -> bool:
+def _is_generated(primary: PrimaryCatalog, key: KeyRow) -> bool:
     return any(column.generated and column.name in key.columns for column in primary.columns[key.table])
 
 
-def _why_whole_rows_fail(primary: Primary, table: Relation, *, has_key: bool) -> str:
+def _why_whole_rows_fail(primary: PrimaryCatalog, table: RelationRow, *, has_key: bool) -> str:
     """Why REPLICA IDENTITY FULL cannot identify the rows of ``table``. Empty if it can.
 
     For example, ``select distinct null::json`` fails, so Postgres cannot compare rows with a json column either.

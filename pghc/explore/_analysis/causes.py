@@ -7,14 +7,14 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from pghc.explore._analysis.conflicts import Conflict
+from pghc.explore._analysis.conflicts import GroupConflict
 from pghc.explore._analysis.counterexample import Counterexample, most_telling
 from pghc.explore._analysis.ignore_offer import decides_nothing
-from pghc.explore._checker.outcome import Outcome, Witness
+from pghc.explore._checker.outcome import GroupOutcome, Witness
 from pghc.explore._checker.survey import Survey
-from pghc.explore._input.accept import Entry
-from pghc.explore._model.anomaly import Anomaly, Finding, Kind, Variant, rank, worst
-from pghc.explore._model.evidence import Trial
+from pghc.explore._input.accept import AcceptLine
+from pghc.explore._model.anomaly import AnomalyKind, Finding, RunAnomaly, Variant, rank, worst
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.values import Column
 
 
@@ -25,17 +25,17 @@ class RootCause:
     ``anomaly``: the one in its ``example``, which is a run of ``trial``. An unknown has no example.
     """
 
-    kind: Kind
+    kind: AnomalyKind
     subjects: Sequence[str | Column]
     groups: tuple[tuple[str, ...], ...]
     operations: tuple[str, ...]
     findings: Mapping[str, Finding]
     replications: Mapping[str, Finding]
-    anomaly: Anomaly
+    anomaly: RunAnomaly
     example: Counterexample | None
-    trial: Trial
+    trial: PlayedGroup
     ignorable: tuple[Column, ...]
-    entry: Entry | None
+    entry: AcceptLine | None
 
     @property
     def told_with(self) -> str:
@@ -47,14 +47,16 @@ class RootCause:
 
     @property
     def is_time_stamp(self) -> bool:
-        return self.anomaly.variant is Variant.TIME and self.kind is Kind.COLUMN
+        return self.anomaly.variant is Variant.TIME and self.kind is AnomalyKind.COLUMN
 
     @property
     def is_open(self) -> bool:
         return self.findings["marked"] != "safe" and self.entry is None
 
 
-def causes_of(conflicts: Sequence[Conflict], surveys: Sequence[Survey], operations: Sequence[str]) -> list[RootCause]:
+def causes_of(
+    conflicts: Sequence[GroupConflict], surveys: Sequence[Survey], operations: Sequence[str]
+) -> list[RootCause]:
     """The worst causes are first. Time stamps follow, and accepted or cured causes are last."""
 
     def place(cause: RootCause) -> tuple[int, ...]:
@@ -63,42 +65,42 @@ def causes_of(conflicts: Sequence[Conflict], surveys: Sequence[Survey], operatio
     return sorted((_cause(group, surveys, operations) for group in _grouped(conflicts)), key=place)
 
 
-def _grouped(conflicts: Sequence[Conflict]) -> list[list[Conflict]]:
+def _grouped(conflicts: Sequence[GroupConflict]) -> list[list[GroupConflict]]:
     """The conflicts of each cause. Where order has cured a subject in some groups only, the others are its cause."""
     remaining = {conflict.topic for conflict in conflicts if conflict.remains}
-    by_topic: dict[Hashable, list[Conflict]] = {}
+    by_topic: dict[Hashable, list[GroupConflict]] = {}
     for conflict in conflicts:
         if conflict.remains or conflict.topic not in remaining:
             entry = conflict.entry if conflict.remains else None
             by_topic.setdefault((conflict.topic, entry), []).append(conflict._replace(entry=entry))
-    groups: dict[Hashable, list[Conflict]] = {}
+    groups: dict[Hashable, list[GroupConflict]] = {}
     for same in by_topic.values():
         first = same[0]
         groups.setdefault((first.kind, first.remains, first.entry, _kinship(same)), []).extend(same)
     return list(groups.values())
 
 
-def _kinship(conflicts: Sequence[Conflict]) -> Hashable:
+def _kinship(conflicts: Sequence[GroupConflict]) -> Hashable:
     """Equal for the subjects that make one cause, such as two columns that are always written together."""
     kind, subject = conflicts[0].topic
     groups = frozenset(conflict.outcome.trial.names for conflict in conflicts)
-    if kind is Kind.SEQUENCE:
+    if kind is AnomalyKind.SEQUENCE:
         return None
     if isinstance(subject, Column):
         witnesses = chain.from_iterable(_witnesses([conflict], "plain") for conflict in conflicts)
         is_time = any(witness.anomaly.variant is Variant.TIME for witness in witnesses)
-        return subject.table if kind is Kind.UNDONE else (subject.table, groups, is_time)
-    return groups if kind in (Kind.STALE_READ, Kind.READER, Kind.ROW_COUNT) else subject
+        return subject.table if kind is AnomalyKind.UNDONE else (subject.table, groups, is_time)
+    return groups if kind in (AnomalyKind.STALE_READ, AnomalyKind.READER, AnomalyKind.ROW_COUNT) else subject
 
 
-def _cause(conflicts: Sequence[Conflict], surveys: Sequence[Survey], operations: Sequence[str]) -> RootCause:
+def _cause(conflicts: Sequence[GroupConflict], surveys: Sequence[Survey], operations: Sequence[str]) -> RootCause:
     first = conflicts[0]
-    by_outcome: dict[Outcome, list[Conflict]] = defaultdict(list)
+    by_outcome: dict[GroupOutcome, list[GroupConflict]] = defaultdict(list)
     for conflict in conflicts:
         by_outcome[conflict.outcome].append(conflict)
     findings: dict[str, Finding] = {}
     replications: dict[str, Finding] = {}
-    candidates: list[tuple[Outcome, Witness]] = []
+    candidates: list[tuple[GroupOutcome, Witness]] = []
     for outcome, own in by_outcome.items():
         for delivery, of_the_group in outcome.findings.items():
             witnesses = outcome.isolated(_witnesses(own, delivery))
@@ -112,11 +114,13 @@ def _cause(conflicts: Sequence[Conflict], surveys: Sequence[Survey], operations:
     subjects = sorted({conflict.subject for conflict in conflicts}, key=str)
     groups = tuple(dict.fromkeys(outcome.trial.names for outcome in by_outcome))
     touched = set[str]().union(*groups)
-    for survey in surveys if first.kind is Kind.SEQUENCE else ():  # after the first collision, all users had ranges
+    for survey in (
+        surveys if first.kind is AnomalyKind.SEQUENCE else ()
+    ):  # after the first collision, all users had ranges
         touched.update(*(check.trial.names for check in survey.checks if check.trial.ranged))
     trial, anomaly, example = most_telling(candidates)
     columns = [subject for subject in subjects if isinstance(subject, Column)]
-    is_ignorable = first.kind is Kind.COLUMN and all(decides_nothing(column, surveys) for column in columns)
+    is_ignorable = first.kind is AnomalyKind.COLUMN and all(decides_nothing(column, surveys) for column in columns)
     return RootCause(
         kind=first.kind,
         subjects=subjects,
@@ -132,12 +136,12 @@ def _cause(conflicts: Sequence[Conflict], surveys: Sequence[Survey], operations:
     )
 
 
-def _witnesses(conflicts: Sequence[Conflict], delivery: str) -> list[Witness]:
+def _witnesses(conflicts: Sequence[GroupConflict], delivery: str) -> list[Witness]:
     """``conflicts``: of one group. A collision of sequences shows best in a key."""
     outcome, topics = conflicts[0].outcome, {conflict.topic for conflict in conflicts}
     witnesses = outcome.witnesses(outcome.trial.deliveries[delivery])
     if outcome.collisions:
-        return [witness for witness in witnesses if witness.anomaly.kind is Kind.KEY] or witnesses
+        return [witness for witness in witnesses if witness.anomaly.kind is AnomalyKind.KEY] or witnesses
     return [witness for witness in witnesses if witness.anomaly.topic in topics]
 
 

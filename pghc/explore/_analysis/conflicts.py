@@ -6,39 +6,39 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from pghc.explore._checker.outcome import Outcome
-from pghc.explore._input.accept import Entry
-from pghc.explore._model.anomaly import Kind, Topic
+from pghc.explore._checker.outcome import GroupOutcome
+from pghc.explore._input.accept import AcceptLine
+from pghc.explore._model.anomaly import AnomalyKind, Topic
 from pghc.explore._model.values import Column
 
 
-class Conflict(NamedTuple):
+class GroupConflict(NamedTuple):
     """The anomalies with one name in one group.
 
     ``remains``: they occur although the ordered operations are ordered. ``entry``: the one that accepts them, if any.
     """
 
-    kind: Kind
+    kind: AnomalyKind
     subject: str | Column
-    outcome: Outcome
+    outcome: GroupOutcome
     remains: bool
-    entry: Entry | None
+    entry: AcceptLine | None
 
     @property
     def topic(self) -> Topic:
         return self.kind, self.subject
 
-    def is_part_of(self, outcome: Outcome) -> bool:
+    def is_part_of(self, outcome: GroupOutcome) -> bool:
         mine, theirs = self.outcome.trial, outcome.trial
         return mine.replication == theirs.replication and is_within(mine.names, theirs.names)
 
 
-def conflicts_of(outcomes: Iterable[Outcome], entries: Sequence[Entry]) -> list[Conflict]:
+def conflicts_of(outcomes: Iterable[GroupOutcome], entries: Sequence[AcceptLine]) -> list[GroupConflict]:
     """Every unsafe group has a conflict, unless it is only untested, or only repeats that of one of its pairs."""
-    found: list[Conflict] = []
+    found: list[GroupConflict] = []
     for outcome in outcomes:
         for (kind, subject), remains in _topics(outcome).items():
-            found.append(Conflict(kind, subject, outcome, remains, _entry_for((kind, subject), outcome, entries)))
+            found.append(GroupConflict(kind, subject, outcome, remains, _entry_for((kind, subject), outcome, entries)))
     of_pairs = [conflict for conflict in found if len(conflict.outcome.trial.names) == 2]
     return [conflict for conflict in found if not _repeats_a_pair(conflict, of_pairs)]
 
@@ -48,10 +48,10 @@ def is_within(smaller: Sequence[str], larger: Sequence[str]) -> bool:
     return Counter(smaller) <= Counter(larger)
 
 
-def _topics(outcome: Outcome) -> dict[Topic, bool]:
+def _topics(outcome: GroupOutcome) -> dict[Topic, bool]:
     """Each with whether it remains as marked."""
     if outcome.collisions:  # the same transactions with ranges have an outcome of their own, with all other causes
-        return {(Kind.SEQUENCE, sequence): True for sequence in outcome.collisions}
+        return {(AnomalyKind.SEQUENCE, sequence): True for sequence in outcome.collisions}
     topics = {}
     for delivery in ("plain", "marked"):
         for witness in outcome.witnesses(outcome.trial.deliveries[delivery]):
@@ -59,22 +59,22 @@ def _topics(outcome: Outcome) -> dict[Topic, bool]:
     return topics
 
 
-def _entry_for(topic: Topic, outcome: Outcome, entries: Sequence[Entry]) -> Entry | None:
+def _entry_for(topic: Topic, outcome: GroupOutcome, entries: Sequence[AcceptLine]) -> AcceptLine | None:
     """The entry that accepts the topic. Accepting all its names from version 0.2 counts, too."""
     kind, subject = topic
 
-    def covering(name: str | Column | None) -> Entry | None:
-        named = (Kind.PAIR, " + ".join(sorted(outcome.trial.names))) if name is None else (kind, name)
+    def covering(name: str | Column | None) -> AcceptLine | None:
+        named = (AnomalyKind.PAIR, " + ".join(sorted(outcome.trial.names))) if name is None else (kind, name)
         return next((entry for entry in entries if entry.covers(*named, outcome.trial.names)), None)
 
-    by_former_names: list[Entry | None] = []
+    by_former_names: list[AcceptLine | None] = []
     for anomaly, _, _ in outcome.witnesses(lambda _: True):
         if anomaly.topic == topic:
             by_former_names += map(covering, anomaly.formerly or [subject])
     return covering(subject) or (by_former_names[0] if by_former_names and all(by_former_names) else None)
 
 
-def _repeats_a_pair(conflict: Conflict, of_pairs: Sequence[Conflict]) -> bool:
+def _repeats_a_pair(conflict: GroupConflict, of_pairs: Sequence[GroupConflict]) -> bool:
     """Whether it is that of a triple, whose third operation is a bystander."""
     for pair in of_pairs if len(conflict.outcome.trial.names) > 2 else ():
         if (

@@ -7,11 +7,11 @@ from itertools import chain, combinations
 from typing import Literal, NamedTuple
 
 from pghc.explore._checker.ignored_columns import without
-from pghc.explore._checker.outcome import Outcome, Witness
-from pghc.explore._checker.serializability import Verdict, explains, with_same_end
-from pghc.explore._model.anomaly import Anomaly, Kind, Variant, rank
-from pghc.explore._model.evidence import Trial
-from pghc.explore._model.history import Run
+from pghc.explore._checker.outcome import GroupOutcome, Witness
+from pghc.explore._checker.serializability import RunVerdict, explains, with_same_end
+from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly, Variant, rank
+from pghc.explore._model.evidence import PlayedGroup
+from pghc.explore._model.history import PlayedRun
 from pghc.explore._model.products import POSTGRES
 from pghc.explore._model.rows import only
 from pghc.explore._model.schedule import Step
@@ -20,14 +20,14 @@ from pghc.explore._model.schedule import Step
 class Counterexample(NamedTuple):
     """``wrong``: the steps after which the finding shows. ``tables``: the tables to show; empty means all."""
 
-    trial: Trial
-    verdict: Verdict
+    trial: PlayedGroup
+    verdict: RunVerdict
     steps: Sequence[Step]
     wrong: Sequence[Step]
     tables: frozenset[str] = frozenset()
 
     @property
-    def equivalent(self) -> list[Run]:
+    def equivalent(self) -> list[PlayedRun]:
         """The serial runs that end with the same rows and answers."""
         return with_same_end(self.verdict.run, self.verdict.serial)
 
@@ -40,14 +40,16 @@ class Counterexample(NamedTuple):
         return "after other states" if explains(self.equivalent, seen) else "before another end"
 
 
-def of_group(outcome: Outcome, delivery: str) -> Counterexample | None:
+def of_group(outcome: GroupOutcome, delivery: str) -> Counterexample | None:
     """The shortest one for the group's finding under this kind of delivery."""
     admits, finding = outcome.trial.deliveries[delivery], outcome.findings[delivery]
     verdicts = [verdict for verdict in outcome.check.verdicts if verdict.finding == finding and verdict.occurs(admits)]
     return _shortest(outcome.trial, verdicts)
 
 
-def most_telling(candidates: Sequence[tuple[Outcome, Witness]]) -> tuple[Trial, Anomaly, Counterexample | None]:
+def most_telling(
+    candidates: Sequence[tuple[GroupOutcome, Witness]],
+) -> tuple[PlayedGroup, RunAnomaly, Counterexample | None]:
     """Of the witnesses of one cause, the one with the worst harm. Among equals, the one that is easiest to follow."""
     places = [(*_mildness(*candidate), *_difficulty(*candidate)) for candidate in candidates]
     first_place = min(places)
@@ -62,13 +64,13 @@ def most_telling(candidates: Sequence[tuple[Outcome, Witness]]) -> tuple[Trial, 
     return trial, anomaly, example if anomaly.variant is Variant.INDIRECT else example._replace(tables=anomaly.tables)
 
 
-def _mildness(outcome: Outcome, witness: Witness) -> tuple[int, ...]:
+def _mildness(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
     """Lower for a refusal in any order, a silent loss, a worse finding, and harm that surely comes from the table."""
     anomaly, verdict, position = witness
     is_loud = outcome.trial.replication == POSTGRES
     is_conflict, is_indirect = anomaly.variant is not Variant.ALONE, anomaly.variant is Variant.INDIRECT
     severity = not verdict.is_counterexample, is_conflict, is_loud, rank(verdict.finding), is_indirect
-    if anomaly.kind not in (Kind.STALE_READ, Kind.READER):
+    if anomaly.kind not in (AnomalyKind.STALE_READ, AnomalyKind.READER):
         return severity
     table, run = [str(anomaly.subject)], verdict.run
     has_right_table = any(only(table, serial.ends[0]) == only(table, run.ends[0]) for serial in verdict.serial)
@@ -77,7 +79,7 @@ def _mildness(outcome: Outcome, witness: Witness) -> tuple[int, ...]:
     return *severity, has_right_table, len(suspects) > 1, has_right_answers
 
 
-def _difficulty(outcome: Outcome, witness: Witness) -> tuple[int, ...]:
+def _difficulty(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
     """Two operations at the same time are easier to follow than one that overtakes another."""
     run, names = witness.verdict.raw, outcome.trial.names
     writes = sum(len(effect.changes) for effect in run.effects.values())
@@ -86,7 +88,7 @@ def _difficulty(outcome: Outcome, witness: Witness) -> tuple[int, ...]:
     return is_only_a_time, *start, len(names), not run.schedule.is_causal, writes, sum(map(len, names))
 
 
-def _shortest(trial: Trial, verdicts: Iterable[Verdict]) -> Counterexample | None:
+def _shortest(trial: PlayedGroup, verdicts: Iterable[RunVerdict]) -> Counterexample | None:
     examples = []
     for verdict in verdicts:
         for needed, wrong in _ways(verdict) if verdict.is_counterexample else ():
@@ -94,7 +96,7 @@ def _shortest(trial: Trial, verdicts: Iterable[Verdict]) -> Counterexample | Non
     return min(examples, key=lambda example: (len(example.steps), not _shows_a_dropped_write(example)), default=None)
 
 
-def _ways(verdict: Verdict) -> Iterator[tuple[list[Step], list[Step]]]:
+def _ways(verdict: RunVerdict) -> Iterator[tuple[list[Step], list[Step]]]:
     """Each way to show the finding: further steps that it needs, and the steps after which it shows."""
     run, schedule = verdict.run, verdict.run.schedule
     last_steps = [Step(region, order[-1]) for region, order in enumerate(schedule.orders)]
@@ -117,7 +119,7 @@ def _ways(verdict: Verdict) -> Iterator[tuple[list[Step], list[Step]]]:
                 yield running, [misleading]
 
 
-def _first_misleading(verdict: Verdict, region: int) -> Step | None:
+def _first_misleading(verdict: RunVerdict, region: int) -> Step | None:
     """The first step after which no serial order explains what the region has shown."""
     run = verdict.run
     history, equivalent = run.history(region), with_same_end(run, verdict.serial)

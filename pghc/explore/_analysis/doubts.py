@@ -6,13 +6,13 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from pghc.explore._analysis.assumptions import Assumed, Premise
-from pghc.explore._analysis.conflicts import Conflict
+from pghc.explore._analysis.conflicts import GroupConflict
 from pghc.explore._analysis.unrun_writes import unrun_writes
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._checker.survey import Survey
 from pghc.explore._checker.warnings.behaviour import Behaviour
-from pghc.explore._input.accept import Entry, name_for_operation
-from pghc.explore._model.anomaly import Kind
+from pghc.explore._input.accept import AcceptLine, name_for_operation
+from pghc.explore._model.anomaly import AnomalyKind
 from pghc.explore._model.rows import tables_in
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import Sign, UnrunWrite, WarningKind
@@ -22,7 +22,9 @@ _UNRUN = {"inserts into": Assumed.NO_INSERT, "updates": Assumed.NO_UPDATE, "dele
 ACCEPTABLE = {Assumed(kind.label): kind for kind in UnrunWrite}
 
 
-def doubts_of(surveys: Sequence[Survey], accepted: Sequence[Conflict], readers: Collection[str]) -> Iterator[Premise]:
+def doubts_of(
+    surveys: Sequence[Survey], accepted: Sequence[GroupConflict], readers: Collection[str]
+) -> Iterator[Premise]:
     """The pairs of each doubt share their first operation. ``readers``: the `plain_readers` that are not accepted."""
     survey = surveys[0]
     writers = {}
@@ -46,7 +48,7 @@ def name_of(doubt: Premise) -> str:
     return name_for_operation(ACCEPTABLE[doubt.kind], doubt.target, doubt.operations[0])
 
 
-def accepting(doubt: Premise, entries: Iterable[Entry]) -> Entry | None:
+def accepting(doubt: Premise, entries: Iterable[AcceptLine]) -> AcceptLine | None:
     """The first entry that has the doubt's kind of write, its target and its operation."""
     if doubt.kind not in ACCEPTABLE:
         return None
@@ -60,11 +62,11 @@ def _doubt(kind: Assumed, name: str, tables: Iterable[str], others: Iterable[str
     return Premise(kind, tuple(sorted(tables)), tuple((name, other) for other in others))
 
 
-def _limits(survey: Survey, writers: Collection[str], accepted: Sequence[Conflict]) -> Iterator[Premise]:
+def _limits(survey: Survey, writers: Collection[str], accepted: Sequence[GroupConflict]) -> Iterator[Premise]:
     """A limit would show as a stale read. So only a user who has accepted that of this pair and table is not told."""
     excused = set()
     for conflict in accepted:
-        if conflict.kind is Kind.STALE_READ:
+        if conflict.kind is AnomalyKind.STALE_READ:
             excused.add((frozenset(conflict.outcome.trial.names), conflict.subject))
     repeated: dict[tuple[str, str], list[str]] = defaultdict(list)
     for reader, writer, table in survey.evidence.reach.limits:

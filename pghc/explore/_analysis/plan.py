@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 
-from pghc.explore._analysis.conflicts import Conflict
-from pghc.explore._checker.outcome import Outcome
+from pghc.explore._analysis.conflicts import GroupConflict
+from pghc.explore._checker.outcome import GroupOutcome
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.anomaly import Topic
 from pghc.explore._model.groups import Groups, joined
@@ -34,9 +34,9 @@ class Routing:
     uncured: tuple[str, ...] = ()
 
 
-def groups_for(outcomes: Iterable[Outcome], accepted: Sequence[Conflict], groups: Groups = ()) -> Groups:
+def groups_for(outcomes: Iterable[GroupOutcome], accepted: Sequence[GroupConflict], groups: Groups = ()) -> Groups:
     """Extend the ``groups`` until they cure all that order can cure, apart from the ``accepted`` conflicts."""
-    excused: dict[Outcome, set[Topic]] = {}
+    excused: dict[GroupOutcome, set[Topic]] = {}
     for outcome in sorted(outcomes, key=lambda outcome: len(outcome.trial.names)):
         if not outcome.collisions:
             incurable = _remaining(outcome, [set(outcome.trial.names)])
@@ -51,7 +51,7 @@ def groups_for(outcomes: Iterable[Outcome], accepted: Sequence[Conflict], groups
     return list(groups)
 
 
-def least_order(outcome: Outcome, groups: Groups = (), excused: Collection[Topic] = ()) -> tuple[str, ...]:
+def least_order(outcome: GroupOutcome, groups: Groups = (), excused: Collection[Topic] = ()) -> tuple[str, ...]:
     """The fewest of its operations that cure an outcome if they join one group. Empty if order does not help."""
     names = list(dict.fromkeys(outcome.trial.names))
     for count in range(1, len(names) + 1):
@@ -84,7 +84,7 @@ def held_back(warning: Caveat, survey: Survey) -> set[str]:
     return {subject} | {name for name in usage if own.meets(usage[name])}
 
 
-def _remaining(outcome: Outcome, groups: Groups) -> set[Topic]:
+def _remaining(outcome: GroupOutcome, groups: Groups) -> set[Topic]:
     """The topics of the anomalies that remain if each group has an order of its own."""
     ordered_together = []
     for group in groups:

@@ -13,8 +13,8 @@ from pghc.explore._analysis.doubts import ACCEPTABLE, accepting, doubts_of, plai
 from pghc.explore._analysis.plan import Routing, groups_for, held_back
 from pghc.explore._checker.group_result import GroupResult
 from pghc.explore._checker.survey import Survey
-from pghc.explore._input.accept import Entry, entry_of
-from pghc.explore._model.anomaly import Kind
+from pghc.explore._input.accept import AcceptLine, entry_of
+from pghc.explore._model.anomaly import AnomalyKind
 from pghc.explore._model.groups import Groups, joined, share_a_group
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import Caveat, WarningKind
@@ -105,7 +105,7 @@ class Summary:
         return groups, reasons
 
     @cached_property
-    def accepted_doubts(self) -> dict[Premise, Entry]:
+    def accepted_doubts(self) -> dict[Premise, AcceptLine]:
         """The writes that never ran, and that make no group because the user has accepted them."""
         accepted = {}
         for doubt in self._doubts:
@@ -153,14 +153,14 @@ class Summary:
         return {survey.replication: Summary([survey], self._accepted) for survey in self.surveys}
 
     @property
-    def unused_entries(self) -> list[Entry]:
+    def unused_entries(self) -> list[AcceptLine]:
         """The entries of ``[accept]`` whose cause, warning or doubt no longer occurs."""
         used = {conflict.entry for conflict in self.conflicts if conflict.remains}
         used |= set(map(self.entry_for, self.warnings))
         used |= set(self.accepted_doubts.values())
         return [entry for entry in self.entries if entry not in used and not (self.left_out or self.why_incomplete)]
 
-    def entry_for(self, warning: Caveat) -> Entry | None:
+    def entry_for(self, warning: Caveat) -> AcceptLine | None:
         for entry in self.entries:
             if entry.name == warning.name or (not entry.operations and entry.covers(warning.kind, warning.subject, ())):
                 return entry
@@ -171,7 +171,7 @@ class Summary:
         """The names of the causes of a group. That of an untested operation is its warning."""
         names = []
         for cause in self.causes if outcome.findings["plain"] != "safe" else ():
-            is_of_its_kind = (cause.kind is Kind.SEQUENCE) == bool(outcome.collisions)
+            is_of_its_kind = (cause.kind is AnomalyKind.SEQUENCE) == bool(outcome.collisions)
             is_touched = any(is_within(group, outcome.trial.names) for group in cause.groups)
             if is_touched and is_of_its_kind and outcome.trial.replication in cause.replications:
                 names.append(cause.name)

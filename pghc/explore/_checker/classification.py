@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from itertools import chain, combinations, permutations
 
 from pghc.explore._checker.ignored_columns import without
-from pghc.explore._checker.serializability import Verdict
-from pghc.explore._model.anomaly import Anomaly, Kind, Variant
-from pghc.explore._model.history import Effect, Refusal, Run
-from pghc.explore._model.rows import Row, State, Update, net, tables_in
+from pghc.explore._checker.serializability import RunVerdict
+from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly, Variant
+from pghc.explore._model.history import Effect, PlayedRun, Refusal
+from pghc.explore._model.rows import State, TableRow, Update, net, tables_in
 from pghc.explore._model.schedule import Step
 from pghc.explore._model.schema import Table
 from pghc.explore._model.values import Column, Value, is_number, is_present_time
 
 
-def anomalies_of(verdict: Verdict) -> list[Anomaly]:
+def anomalies_of(verdict: RunVerdict) -> list[RunAnomaly]:
     """The most evident ones, which may hide others. Empty if no rule fits."""
     if not verdict.is_counterexample:
         return list(verdict.doubts)
@@ -26,7 +26,7 @@ def anomalies_of(verdict: Verdict) -> list[Anomaly]:
     return []
 
 
-def _refusals(verdict: Verdict) -> Iterator[Anomaly]:
+def _refusals(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """Two regions insert the same e-mail address, so a link stops, or Spock discards the second transaction."""
     run = verdict.raw
     if run.blocked and (refusal := run.refusal):
@@ -39,25 +39,30 @@ def _refusals(verdict: Verdict) -> Iterator[Anomaly]:
                 yield _of_refusal(run, step, loss.refusal, Variant.DISCARDED)
 
 
-def _of_refusal(run: Run, step: Step, refusal: Refusal, of_a_conflict: Variant) -> Anomaly:
+def _of_refusal(run: PlayedRun, step: Step, refusal: Refusal, of_a_conflict: Variant) -> RunAnomaly:
     """If the region has just the rows on which the transaction ran, no other transaction is to blame."""
-    kinds = {"key": Kind.KEY, "missing row": Kind.ROW, "policy": Kind.CONSTRAINT, "constraint": Kind.CONSTRAINT}
+    kinds = {
+        "key": AnomalyKind.KEY,
+        "missing row": AnomalyKind.ROW,
+        "policy": AnomalyKind.CONSTRAINT,
+        "constraint": AnomalyKind.CONSTRAINT,
+    }
     kind, home = kinds[refusal.reason], Step(run.schedule.homes[step.transaction], step.transaction)
     if refusal.reason == "policy":
-        return Anomaly(kind, refusal.table, Variant.POLICY)
+        return RunAnomaly(kind, refusal.table, Variant.POLICY)
     if run.before(step) == run.before(home):
-        return Anomaly(kind, refusal.table, Variant.ALONE, related=(refusal.message,))
-    return Anomaly(kind, refusal.table, of_a_conflict)
+        return RunAnomaly(kind, refusal.table, Variant.ALONE, related=(refusal.message,))
+    return RunAnomaly(kind, refusal.table, of_a_conflict)
 
 
-def _unlogged(verdict: Verdict) -> Iterator[Anomaly]:
+def _unlogged(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """A transaction writes an unlogged table, which no other region ever sees."""
     for table in _differing_tables(verdict):
         if not table.is_logged:
-            yield _of_table(Kind.UNLOGGED, table)
+            yield _of_table(AnomalyKind.UNLOGGED, table)
 
 
-def _spoiled_columns(verdict: Verdict) -> Iterator[Anomaly]:
+def _spoiled_columns(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """Two transactions update one row, and a column ends with a value that no single database gives."""
     for one, other, mine, theirs in _shared_rows(verdict.raw):
         identity = mine.new.identity
@@ -70,27 +75,27 @@ def _spoiled_columns(verdict: Verdict) -> Iterator[Anomaly]:
             if name in mine.columns and name in theirs.columns:
                 if variant is Variant.PLAIN:
                     variant = _nature(verdict, other, identity, name)
-                yield _of_column(Kind.COLUMN, column, variant)
+                yield _of_column(AnomalyKind.COLUMN, column, variant)
             else:
                 undoing = theirs if writer == one else mine
-                yield _of_column(Kind.UNDONE, column, variant)._replace(related=tuple(undoing.columns))
+                yield _of_column(AnomalyKind.UNDONE, column, variant)._replace(related=tuple(undoing.columns))
 
 
-def _replaced_rows(verdict: Verdict) -> Iterator[Anomaly]:
+def _replaced_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """Under last-writer-wins, two regions insert the same key, and one of the two rows disappears."""
     for loss in verdict.run.all_losses:
         if loss.kind in ("older", "overwritten") and loss.write == "insert" and not loss.row.is_ignored:
-            yield _of_table(Kind.KEY, loss.row.table, Variant.REPLACED)
+            yield _of_table(AnomalyKind.KEY, loss.row.table, Variant.REPLACED)
 
 
-def _differing_rows(verdict: Verdict) -> Iterator[Anomaly]:
+def _differing_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """An update overtakes the insert of its row, so one region skips it."""
     truncated = {loss.row.table for loss in verdict.raw.all_losses if loss.kind == "truncate"}
     for table in _differing_tables(verdict):
-        yield _of_table(Kind.ROW, table, Variant.TRUNCATE if table in truncated else Variant.PLAIN)
+        yield _of_table(AnomalyKind.ROW, table, Variant.TRUNCATE if table in truncated else Variant.PLAIN)
 
 
-def _orphans(verdict: Verdict) -> Iterator[Anomaly]:
+def _orphans(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """One region deletes an item, while another inserts a review of it."""
     for deleting, inserting in permutations(verdict.run.effects.values(), 2):
         deleted = [row for row in deleting.removed if row.identity not in deleting.updates and not row.is_ignored]
@@ -98,8 +103,8 @@ def _orphans(verdict: Verdict) -> Iterator[Anomaly]:
             key = {parent.cells[column] for column in parent.table.key}
             for child in inserting.added:
                 if parent.table.name in child.table.parents and key <= set(child.values):
-                    yield Anomaly(
-                        Kind.FOREIGN_KEY,
+                    yield RunAnomaly(
+                        AnomalyKind.FOREIGN_KEY,
                         child.table.name,
                         related=(parent.table.name,),
                         tables=frozenset([child.table.name, parent.table.name]),
@@ -107,7 +112,7 @@ def _orphans(verdict: Verdict) -> Iterator[Anomaly]:
                     )
 
 
-def _claims(verdict: Verdict) -> Iterator[Anomaly]:
+def _claims(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """Two workers set one job to 'running'. On one database, the second would not have written that value."""
     for one, other, mine, theirs in _shared_rows(verdict.run):
         identity = mine.new.identity
@@ -116,10 +121,10 @@ def _claims(verdict: Verdict) -> Iterator[Anomaly]:
                 if len(_serial_values(verdict, transaction, identity, name)) > 1:
                     is_counter = _nature(verdict, transaction, identity, name) is Variant.COUNTER
                     variant = Variant.COUNTER if is_counter else Variant.CLAIM
-                    yield _of_column(Kind.COLUMN, Column(identity.table.name, name), variant)
+                    yield _of_column(AnomalyKind.COLUMN, Column(identity.table.name, name), variant)
 
 
-def _stale_reads(verdict: Verdict) -> Iterator[Anomaly]:
+def _stale_reads(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """Two regions count the taken seats, and each books the last one."""
     run = verdict.run
     for writer, reader in permutations(run.effects, 2):
@@ -128,10 +133,10 @@ def _stale_reads(verdict: Verdict) -> Iterator[Anomaly]:
         informed = [serial for serial in verdict.serial if writer in serial.schedule.seen_by(reader)]
         if all(serial.effects[reader].result != run.effects[reader].result for serial in informed):
             for table in sorted(_changed(run.effects[writer]) & run.effects[reader].searched):
-                yield Anomaly(Kind.STALE_READ, table)
+                yield RunAnomaly(AnomalyKind.STALE_READ, table)
 
 
-def _misled_readers(verdict: Verdict) -> Iterator[Anomaly]:
+def _misled_readers(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """An answer arrives in a region before its question."""
     effects, schedule = verdict.run.effects, verdict.run.schedule
     overtaken: set[str] = set()
@@ -147,28 +152,30 @@ def _misled_readers(verdict: Verdict) -> Iterator[Anomaly]:
         missed |= _changed(writer) & reader.reads.tables
     for table in sorted(needed or overtaken or missed):
         formerly = () if table in overtaken else tuple(sorted(overtaken))
-        yield Anomaly(Kind.READER, table, Variant.PLAIN if overtaken else Variant.CONCURRENT, formerly=formerly)
+        yield RunAnomaly(
+            AnomalyKind.READER, table, Variant.PLAIN if overtaken else Variant.CONCURRENT, formerly=formerly
+        )
 
 
-def _missed_rows(verdict: Verdict) -> Iterator[Anomaly]:
+def _missed_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """An update of all open purchases misses a new one, which a reader has already seen."""
     for writer, reader in permutations(verdict.run.effects.values(), 2):
         for table in sorted(_changed(writer) & reader.searched):
-            yield Anomaly(Kind.READER, table, Variant.CONCURRENT, formerly=(None,))
+            yield RunAnomaly(AnomalyKind.READER, table, Variant.CONCURRENT, formerly=(None,))
 
 
 # What the rules ask about a run
 
 
-def _of_column(kind: Kind, column: Column, variant: Variant) -> Anomaly:
-    return Anomaly(kind, column, variant, tables=frozenset([column.table]), spoiled=frozenset([column]))
+def _of_column(kind: AnomalyKind, column: Column, variant: Variant) -> RunAnomaly:
+    return RunAnomaly(kind, column, variant, tables=frozenset([column.table]), spoiled=frozenset([column]))
 
 
-def _of_table(kind: Kind, table: Table, variant: Variant = Variant.PLAIN) -> Anomaly:
-    return Anomaly(kind, table.name, variant, tables=frozenset([table.name]), spoiled=frozenset(table.fields))
+def _of_table(kind: AnomalyKind, table: Table, variant: Variant = Variant.PLAIN) -> RunAnomaly:
+    return RunAnomaly(kind, table.name, variant, tables=frozenset([table.name]), spoiled=frozenset(table.fields))
 
 
-def _shared_rows(run: Run) -> Iterator[tuple[int, int, Update, Update]]:
+def _shared_rows(run: PlayedRun) -> Iterator[tuple[int, int, Update, Update]]:
     """Two transactions that the regions see in different orders, with their updates of one row."""
     for one, other in combinations(sorted(run.effects), 2):
         for identity, mine in () if run.schedule.agrees_on([one, other]) else run.effects[one].updates.items():
@@ -176,7 +183,7 @@ def _shared_rows(run: Run) -> Iterator[tuple[int, int, Update, Update]]:
                 yield one, other, mine, theirs
 
 
-def _is_spoiled(verdict: Verdict, identity: Row, column: str) -> bool:
+def _is_spoiled(verdict: RunVerdict, identity: TableRow, column: str) -> bool:
     """Whether the regions end with different values in this cell, or with one that no serial order gives."""
     if len({_cell(end, identity, column) for end in verdict.raw.ends}) > 1:
         return True
@@ -184,19 +191,19 @@ def _is_spoiled(verdict: Verdict, identity: Row, column: str) -> bool:
     return _cell(verdict.run.ends[0], identity, column) not in serial
 
 
-def _cell(state: State, identity: Row, column: str) -> State:
+def _cell(state: State, identity: TableRow, column: str) -> State:
     """The state's change of one cell. It is empty if the cell has its first value."""
     table = Table(identity.table.name, (column,))
-    return net((Row(table, (row.cells[column],)), count) for row, count in state if row.identity == identity)
+    return net((TableRow(table, (row.cells[column],)), count) for row, count in state if row.identity == identity)
 
 
-def _serial_values(verdict: Verdict, transaction: int, identity: Row, column: str) -> set[tuple[Value, ...]]:
+def _serial_values(verdict: RunVerdict, transaction: int, identity: TableRow, column: str) -> set[tuple[Value, ...]]:
     """What the transaction leaves in a cell in each serial order. The empty tuple: it does not update the row."""
     updates = [run.effects[transaction].updates.get(identity) for run in verdict.serial]
     return {(update.new.cells[column],) if update else () for update in updates}
 
 
-def _nature(verdict: Verdict, transaction: int, identity: Row, column: str) -> Variant:
+def _nature(verdict: RunVerdict, transaction: int, identity: TableRow, column: str) -> Variant:
     values = list(chain.from_iterable(_serial_values(verdict, transaction, identity, column)))
     if any(map(is_present_time, values)):
         return Variant.TIME
@@ -205,7 +212,7 @@ def _nature(verdict: Verdict, transaction: int, identity: Row, column: str) -> V
     return Variant.COUNTER if len(numbers) > 1 or (numbers and hits_a_limit) else Variant.PLAIN
 
 
-def _differing_tables(verdict: Verdict) -> list[Table]:
+def _differing_tables(verdict: RunVerdict) -> list[Table]:
     ends = [without(verdict.ignored, end) for end in verdict.raw.ends]
     disputed = frozenset.union(*ends) - frozenset.intersection(*ends)
     return sorted({row.table for row, _ in disputed}, key=lambda table: table.name)

@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from functools import cached_property
 from itertools import permutations
 
-from pghc.explore._model.history import Run
-from pghc.explore._model.rows import Row, net
+from pghc.explore._model.history import PlayedRun
+from pghc.explore._model.rows import TableRow, net
 
 
 class Dependencies:
     """The ``serial`` runs tell which tables a transaction reads. The ``watched`` runs, if any, also tell which rows."""
 
-    def __init__(self, serial: Sequence[Run], watched: Sequence[Run] = ()) -> None:
+    def __init__(self, serial: Sequence[PlayedRun], watched: Sequence[PlayedRun] = ()) -> None:
         self._serial = serial
         self._watched = watched
 
@@ -36,7 +36,7 @@ class Dependencies:
         edges = set()
         for writer, reader in permutations(self._serial[0].effects, 2):
             effects = [run.effects[reader] for run in self._serial]
-            replaced: set[Row] = set()  # a write reads the row that it finds
+            replaced: set[TableRow] = set()  # a write reads the row that it finds
             for effect in effects:
                 replaced.update(row.identity for row in effect.removed)
             apart = self._tables_without_meeting(writer, reader)
@@ -58,9 +58,9 @@ class Dependencies:
         return tables
 
 
-def _changed(runs: Sequence[Run], transaction: int) -> set[Row]:
+def _changed(runs: Sequence[PlayedRun], transaction: int) -> set[TableRow]:
     """The identities of its rows. An update of only ignored columns does not count."""
-    rows: set[Row] = set()
+    rows: set[TableRow] = set()
     for run in runs:
         rows.update(row.identity for row, _ in net(run.effects[transaction].changes))
     return rows

@@ -10,9 +10,9 @@ from typing import TypeGuard
 
 from pghc.explore._checker.normalization import SHORTEST_RANDOM
 from pghc.explore._checker.present_time import is_during
-from pghc.explore._model.history import Answer, AnswerForm, AnswerPart, Effect, Run
-from pghc.explore._model.rows import Change, Row, State, net
-from pghc.explore._model.times_and_uuids import MILLISECOND, SECOND, Moment, Stamp, Uuid, stamps_in, with_symbols
+from pghc.explore._model.history import Answer, AnswerForm, AnswerPart, Effect, PlayedRun
+from pghc.explore._model.rows import Change, State, TableRow, net
+from pghc.explore._model.times_and_uuids import MILLISECOND, SECOND, ParsedTime, Stamp, Uuid, stamps_in, with_symbols
 from pghc.explore._model.values import IGNORED, AnswerField, Column, Field, Ignored, Value, text_in
 
 
@@ -40,7 +40,7 @@ class Mask:
     def __init__(self, ignored: Collection[Column], effects: Iterable[Effect]) -> None:
         self._ignored = ignored
         effects = list(effects) if ignored else []
-        writes: Counter[Row] = Counter()
+        writes: Counter[TableRow] = Counter()
         consulted: set[str] = set()
         for effect in effects:
             writes.update({row for row, _ in effect.changes})
@@ -61,7 +61,7 @@ class Mask:
         self._values = values[True] - values[False]
         self._own_clocks = set(self._fields_with_own_clock(effects))
 
-    def over(self, run: Run) -> Run:
+    def over(self, run: PlayedRun) -> PlayedRun:
         if not self._ignored:
             return run
         effects = {
@@ -120,5 +120,5 @@ def _meaning(stamp: Stamp) -> str | int:
     return stamp.text.lower() if isinstance(stamp, Uuid) else stamp.at // MILLISECOND
 
 
-def _is_whole_second(stamp: Stamp) -> TypeGuard[Moment]:
-    return isinstance(stamp, Moment) and stamp.tick >= SECOND
+def _is_whole_second(stamp: Stamp) -> TypeGuard[ParsedTime]:
+    return isinstance(stamp, ParsedTime) and stamp.tick >= SECOND

@@ -12,13 +12,13 @@ from itertools import chain
 
 from pghc.explore._checker.discard_rule import EXCEPTIONS, Discard, Discarded
 from pghc.explore._checker.normalization import SHORTEST_RANDOM, fixed_length
-from pghc.explore._model.history import Effect, Run
-from pghc.explore._model.rows import Row
+from pghc.explore._model.history import Effect, PlayedRun
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.times_and_uuids import stamps_in
-from pghc.explore._model.values import IGNORED, NOISE, Field, Token, Value, only_symbol, text_in
+from pghc.explore._model.values import IGNORED, NOISE, Field, RandomText, Value, only_symbol, text_in
 
 
-def noise_in(runs: Iterable[Run]) -> set[Discard]:
+def noise_in(runs: Iterable[PlayedRun]) -> set[Discard]:
     """The fields whose values vary, unless Postgres compares them with other rows."""
     varying: dict[tuple[int, Field], set[Value]] = defaultdict(set)
     for transaction, effects in _on_the_same_rows(runs):
@@ -30,7 +30,7 @@ def noise_in(runs: Iterable[Run]) -> set[Discard]:
     return discards
 
 
-def without_noise(noise: Collection[Discard], run: Run) -> Run:
+def without_noise(noise: Collection[Discard], run: PlayedRun) -> PlayedRun:
     sources = {(discard.transaction, discard.field) for discard in noise}
     cells: set[tuple[Field, Value]] = set()
     for transaction, effect in run.effects.items() if noise else ():
@@ -40,17 +40,17 @@ def without_noise(noise: Collection[Discard], run: Run) -> Run:
     return run.rewritten(lambda where, value: NOISE if (where, value) in cells else value) if cells else run
 
 
-def varying_fields(runs: Iterable[Run]) -> dict[int, set[Field]]:
+def varying_fields(runs: Iterable[PlayedRun]) -> dict[int, set[Field]]:
     """The transactions that did different things on the same rows, each with the fields in which that shows."""
     found: dict[int, set[Field]] = defaultdict(set)
     for transaction, effects in _on_the_same_rows(runs):
         if len({effect.result for effect in effects}) > 1:
-            cells = [set(chain(effect.fields(), *map(Row.fields, effect.removed))) for effect in effects]
+            cells = [set(chain(effect.fields(), *map(TableRow.fields, effect.removed))) for effect in effects]
             found[transaction].update(where for where, _ in _only_in_some(cells))
     return found
 
 
-def choosers(runs: Iterable[Run], discards: Iterable[Discard]) -> set[int]:
+def choosers(runs: Iterable[PlayedRun], discards: Iterable[Discard]) -> set[int]:
     """The transactions that chose by chance, or drew a random number and kept none. The next run may differ.
 
     For example, ``delete from job where random() < 0.001`` does nothing in all our runs.
@@ -65,7 +65,7 @@ def choosers(runs: Iterable[Run], discards: Iterable[Discard]) -> set[int]:
     return found
 
 
-def _on_the_same_rows(runs: Iterable[Run]) -> Iterator[tuple[int, list[Effect]]]:
+def _on_the_same_rows(runs: Iterable[PlayedRun]) -> Iterator[tuple[int, list[Effect]]]:
     """Each transaction with effects that began alike, and so would end alike without chance."""
     effects: dict[tuple[int, object], list[Effect]] = defaultdict(list)
     for run in runs:
@@ -92,7 +92,7 @@ def _are_long(values: Collection[Value]) -> bool:
     """Whether they differ as hashes do. UUIDs that recur were chosen from some rows."""
     if any(value is None or stamps_in(value) for value in values):
         return False
-    texts = [text_in(value) for value in values if not isinstance(only_symbol(value), Token)]
+    texts = [text_in(value) for value in values if not isinstance(only_symbol(value), RandomText)]
     if len(texts) < 2:
         return len(texts) < len(values)
     return min(map(len, texts)) - fixed_length(texts) >= SHORTEST_RANDOM

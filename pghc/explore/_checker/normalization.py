@@ -16,11 +16,11 @@ from typing import NamedTuple, TypeVar
 from pghc.explore._checker.discard_rule import Discard, Discarded
 from pghc.explore._checker.present_time import NewTimes, one_tick_from
 from pghc.explore._model.evidence import Runs
-from pghc.explore._model.history import Run
-from pghc.explore._model.rows import Row
+from pghc.explore._model.history import PlayedRun
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schema import Table
 from pghc.explore._model.times_and_uuids import UUID_AS_HEX, Stamp, Uuid, stamps_in, with_symbols
-from pghc.explore._model.values import OPAQUE, Field, NewUuid, Symbol, Token, Value, text_in
+from pghc.explore._model.values import OPAQUE, Field, NewUuid, RandomText, Symbol, Value, text_in
 
 Item = TypeVar("Item", bound=Hashable)
 
@@ -65,7 +65,7 @@ class _Normalizer:
         times = NewTimes(runs, old, self._labels)
         self.discards |= times.discards()
 
-        def rewritten(run: Run) -> Run:
+        def rewritten(run: PlayedRun) -> PlayedRun:
             uuids, time_symbol = self._new_uuids(run, old), times.symbols(run)
 
             def symbol(where: Field, stamp: Stamp) -> Symbol | None:
@@ -89,7 +89,7 @@ class _Normalizer:
         with_uuids = {source for source, texts in samples.items() if all(map(UUID_AS_HEX.fullmatch, texts))}
         known |= _in_several(map(_values, runs.executed))
 
-        def rewritten(run: Run) -> Run:
+        def rewritten(run: PlayedRun) -> PlayedRun:
             tokens: dict[Value, Value] = {}
             made: Counter[tuple[int, Field]] = Counter()
             for transaction, where, value in _cells(run, self._stable):
@@ -97,14 +97,14 @@ class _Normalizer:
                 is_long = source in shortest and len(text_in(value)) >= shortest[source]
                 if is_long and value not in known and value not in tokens:
                     made[source] += 1
-                    tokens[value] = (Token(self._labels[transaction], where, made[source]),)
+                    tokens[value] = (RandomText(self._labels[transaction], where, made[source]),)
                     what = Discarded.NEW_UUID if source in with_uuids else Discarded.TOKEN
                     self.discards.add(Discard(transaction, where, what))
             return run.rewritten(lambda _, value: tokens.get(value, value))
 
         return runs.mapped(rewritten)
 
-    def _new_uuids(self, run: Run, old: Collection[Stamp]) -> dict[Uuid, Symbol]:
+    def _new_uuids(self, run: PlayedRun, old: Collection[Stamp]) -> dict[Uuid, Symbol]:
         symbols: dict[Uuid, Symbol] = {}
         made: Counter[tuple[int, Field]] = Counter()
         for transaction, where, value in _cells(run, self._stable):
@@ -131,28 +131,28 @@ def _common_beginning(values: Sequence[str]) -> int:
     return length
 
 
-def _cells(run: Run, stable: Collection[Value] = ()) -> Iterator[Cell]:
+def _cells(run: PlayedRun, stable: Collection[Value] = ()) -> Iterator[Cell]:
     """In the order of the commits. The ``stable`` values sort a table's rows, however they were written."""
-    tables: dict[tuple[int, Table], list[Row]] = defaultdict(list)
+    tables: dict[tuple[int, Table], list[TableRow]] = defaultdict(list)
     for row, transaction in run.rows().items():
         tables[transaction, row.table].append(row)
     for rows in tables.values() if stable else ():
         rows.sort(key=lambda row: [repr(value) if value in stable else "" for value in row.values])
     for transaction, effect in run.effects.items():
         own = chain.from_iterable(rows for (writer, _), rows in tables.items() if writer == transaction)
-        for where, value in chain[tuple[Field, Value]](*map(Row.fields, own), effect.answer.fields()):
+        for where, value in chain[tuple[Field, Value]](*map(TableRow.fields, own), effect.answer.fields()):
             if value is not None:
                 yield Cell(transaction, where, value)
 
 
-def _values(run: Run) -> set[Value]:
+def _values(run: PlayedRun) -> set[Value]:
     values = set[Value]().union(*(row.values for row in run.rows()))
     for answer in run.answers.values():
         values.update(*(part.values for part in answer.parts))
     return values
 
 
-def _stamps(run: Run) -> set[Stamp]:
+def _stamps(run: PlayedRun) -> set[Stamp]:
     return set[Stamp]().union(*map(stamps_in, _values(run)))
 
 
@@ -166,7 +166,7 @@ def _start_values(runs: Runs) -> set[Value]:
     return values
 
 
-def _by_stability(runs: Runs, items_of: Callable[[Run], set[Item]]) -> tuple[set[Item], set[Item]]:
+def _by_stability(runs: Runs, items_of: Callable[[PlayedRun], set[Item]]) -> tuple[set[Item], set[Item]]:
     """The stable items and the varying ones. An item varies if only some passes of a serial order have it."""
     common, varying = set[Item](), set[Item]()
     for same_order in zip(*runs.passes, strict=True):

@@ -11,25 +11,25 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
 from pghc.explore._model import sql_text
-from pghc.explore._model.anomaly import Anomaly, Kind
-from pghc.explore._model.history import Effect, Run
-from pghc.explore._model.rows import Change, Row, net
+from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly
+from pghc.explore._model.history import Effect, PlayedRun
+from pghc.explore._model.rows import Change, TableRow, net
 from pghc.explore._model.values import Column
 
 
-def second_winners(run: Run, equivalent: Sequence[Run]) -> Iterator[Anomaly]:
+def second_winners(run: PlayedRun, equivalent: Sequence[PlayedRun]) -> Iterator[RunAnomaly]:
     """``equivalent``: the serial runs that end like this run. In each of them, some transaction must have lost."""
-    writers: Counter[Row] = Counter()
+    writers: Counter[TableRow] = Counter()
     for effect in run.effects.values():
         writers.update({row.identity for row, _ in net(effect.changes)})
     contested = {row for row, count in writers.items() if count > 1}
     lost = [set(_lost(run, serial, contested)) for serial in equivalent]
     columns = sorted(set[Column]().union(*lost)) if all(lost) else []
     for table, of_table in groupby(columns, lambda column: column.table):
-        yield Anomaly(Kind.ROW_COUNT, table, related=tuple(of_table))
+        yield RunAnomaly(AnomalyKind.ROW_COUNT, table, related=tuple(of_table))
 
 
-def has_other_counts(run: Run, equivalent: Sequence[Run]) -> bool:
+def has_other_counts(run: PlayedRun, equivalent: Sequence[PlayedRun]) -> bool:
     """Whether a client sees another number of changed rows than on one database with the same end."""
     counts = {number: len(effect.changes) for number, effect in run.effects.items()}
     for serial in equivalent:
@@ -38,7 +38,7 @@ def has_other_counts(run: Run, equivalent: Sequence[Run]) -> bool:
     return not run.schedule.is_total
 
 
-def _lost(run: Run, serial: Run, contested: Collection[Row]) -> Iterator[Column]:
+def _lost(run: PlayedRun, serial: PlayedRun, contested: Collection[TableRow]) -> Iterator[Column]:
     """The columns that a transaction has won in its region, and has asked for in vain on one database."""
     for number, winner in run.effects.items() if contested else ():
         loser = serial.effects[number]

@@ -13,24 +13,24 @@ from typing import NamedTuple
 
 from pghc.explore._checker import one_winner
 from pghc.explore._checker.classification import anomalies_of
-from pghc.explore._checker.serializability import Check, Verdict, with_same_end
-from pghc.explore._model.anomaly import Anomaly, Finding, Kind, Variant, worst
+from pghc.explore._checker.serializability import Check, RunVerdict, with_same_end
+from pghc.explore._model.anomaly import AnomalyKind, Finding, RunAnomaly, Variant, worst
 from pghc.explore._model.schedule import Admits
 from pghc.explore._model.values import Column
 
 #: These name a table that a transaction has read, which need not be the table that has made the difference.
-_BY_READS = (Kind.STALE_READ, Kind.READER)
+_BY_READS = (AnomalyKind.STALE_READ, AnomalyKind.READER)
 
 
 class Witness(NamedTuple):
     """A run in which an anomaly shows. ``position``: its place among the replicated runs of the trial."""
 
-    anomaly: Anomaly
-    verdict: Verdict
+    anomaly: RunAnomaly
+    verdict: RunVerdict
     position: int
 
 
-class Outcome:
+class GroupOutcome:
     """``collisions``: the sequences that cause the finding. ``untested``: transactions that never did their work."""
 
     def __init__(self, check: Check, collisions: tuple[str, ...] = (), untested: tuple[str, ...] = ()) -> None:
@@ -44,8 +44,8 @@ class Outcome:
 
         self._checks = {frozenset[Column](): check}
         self._wrong = [position for position, verdict in enumerate(check.verdicts) if verdict.finding != "safe"]
-        self._rounds: list[tuple[Check, dict[int, list[Anomaly]]]] = []
-        self._spoilers: list[Anomaly] = []
+        self._rounds: list[tuple[Check, dict[int, list[RunAnomaly]]]] = []
+        self._spoilers: list[RunAnomaly] = []
         while not self._rounds or _spoiled_by(self._spoilers) not in self._checks:
             again = self._ignoring(_spoiled_by(self._spoilers))
             found = {position: anomalies_of(again.verdicts[position]) for position in self._wrong}
@@ -88,7 +88,7 @@ class Outcome:
             found += [Witness(anomaly, verdict, position) for anomaly in named]
         return found
 
-    def _is_bystander(self, anomaly: Anomaly, position: int) -> bool:
+    def _is_bystander(self, anomaly: RunAnomaly, position: int) -> bool:
         """Whether it names one table, although the run is wrong only in the spoiled columns of others."""
         tables = {column.table for column in _spoiled_by(self._spoilers)}
         return anomaly.kind in _BY_READS and anomaly.subject not in tables and self._is_right_otherwise(position)
@@ -96,10 +96,10 @@ class Outcome:
     def _is_right_otherwise(self, position: int) -> bool:
         return self._ignoring(_spoiled_by(self._of_columns)).verdicts[position].finding == "safe"
 
-    def _as_last_resort(self, position: int) -> list[Anomaly]:
+    def _as_last_resort(self, position: int) -> list[RunAnomaly]:
         if self._is_right_otherwise(position):
             return [anomaly._replace(variant=Variant.INDIRECT) for anomaly in self._of_columns]
-        return [Anomaly(Kind.PAIR, " + ".join(sorted(self.trial.names)))]
+        return [RunAnomaly(AnomalyKind.PAIR, " + ".join(sorted(self.trial.names)))]
 
     def _ignoring(self, columns: frozenset[Column]) -> Check:
         if columns not in self._checks:
@@ -107,10 +107,10 @@ class Outcome:
         return self._checks[columns]
 
 
-def _spoiled_by(anomalies: Iterable[Anomaly]) -> frozenset[Column]:
+def _spoiled_by(anomalies: Iterable[RunAnomaly]) -> frozenset[Column]:
     return frozenset[Column]().union(*(anomaly.spoiled for anomaly in anomalies))
 
 
 def _spreads(witness: Witness) -> bool:
     """Whether it explains why the run stays wrong without its column. Other rows and answers copy a lost update."""
-    return witness.anomaly.variant is not Variant.TIME and witness.anomaly.kind is not Kind.UNLOGGED
+    return witness.anomaly.variant is not Variant.TIME and witness.anomaly.kind is not AnomalyKind.UNLOGGED

@@ -19,8 +19,8 @@ from pghc.explore._checker.discard_rule import violations
 from pghc.explore._checker.normalization import normalized
 from pghc.explore._checker.serializability import Check
 from pghc.explore._model import sql_text
-from pghc.explore._model.evidence import Runs, Trial
-from pghc.explore._model.history import Effect, ReadSet, Run, effects_of
+from pghc.explore._model.evidence import PlayedGroup, Runs
+from pghc.explore._model.history import Effect, PlayedRun, ReadSet, effects_of
 from pghc.explore._model.products import POSTGRES
 from pghc.explore._model.schedule import Step
 from pghc.explore._model.schema import Schema, Table
@@ -59,7 +59,7 @@ def share_no_table(footprints: Sequence[Footprint]) -> bool:
     return not any(any(map(one.used.may_include, other.written)) for one, other in permutations(footprints, 2))
 
 
-def commuting(trial: Trial) -> Literal["yes", "no", "rows may tell"]:
+def commuting(trial: PlayedGroup) -> Literal["yes", "no", "rows may tell"]:
     """Whether each transaction does the same in all serial orders, on rows of its own. Watched runs show the rows."""
     serial = trial.runs.serial
     if trial.shares_numbers or any(_write_one_row(run, by_product=trial.replication != POSTGRES) for run in serial):
@@ -74,7 +74,7 @@ def commuting(trial: Trial) -> Literal["yes", "no", "rows may tell"]:
     return "rows may tell" if violations(discards, Dependencies(serial, trial.watched), exceptions=()) else "yes"
 
 
-def _first_arrives_as_it_ran(run: Run) -> bool:
+def _first_arrives_as_it_ran(run: PlayedRun) -> bool:
     """Whether the first transaction of a total order replicates well. A write of an unlogged table does not."""
     first = run.schedule.orders[0][0]
     steps = [Step(region, first) for region in range(len(run.schedule.orders))]
@@ -83,7 +83,7 @@ def _first_arrives_as_it_ran(run: Run) -> bool:
     return len(states) > 1 and len(set(states)) == 1 and not has_trouble
 
 
-def _write_one_row(run: Run, *, by_product: bool) -> bool:
+def _write_one_row(run: PlayedRun, *, by_product: bool) -> bool:
     for one, other in combinations(run.effects.values(), 2):
         if {row.identity for row, _ in one.changes} & {row.identity for row, _ in other.changes}:
             return True
@@ -97,7 +97,7 @@ def _tables(effect: Effect) -> set[Table]:
     return {row.table for row, _ in effect.changes}
 
 
-def _are_alike(serial: Sequence[Run]) -> bool:
+def _are_alike(serial: Sequence[PlayedRun]) -> bool:
     for number in serial[0].effects:
         effects = [run.effects[number] for run in serial]
         outcomes = {(effect.changes, effect.answer, effect.failed) for effect in effects}

@@ -16,13 +16,13 @@ from typing import NamedTuple
 
 from pghc.explore._checker.discard_rule import Discard, Discarded
 from pghc.explore._model.evidence import Runs
-from pghc.explore._model.history import Clock, Effect, Run
-from pghc.explore._model.rows import Row
+from pghc.explore._model.history import Effect, PlayedRun, TransactionTimes
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.times_and_uuids import (
     MILLISECOND,
     MINUTE,
     SECOND,
-    Moment,
+    ParsedTime,
     Stamp,
     Uuid,
     shows_seconds,
@@ -46,7 +46,7 @@ class _Reading(NamedTuple):
 
     transaction: int
     field: Field
-    moment: Moment
+    moment: ParsedTime
     source: int
 
 
@@ -64,11 +64,11 @@ class NewTimes:
                 if _exact_source(run, moment) is None:
                     self._inexact.add(where)
 
-    def symbols(self, run: Run) -> Callable[[Field, Moment], Time | None]:
+    def symbols(self, run: PlayedRun) -> Callable[[Field, ParsedTime], Time | None]:
         """A function that gives the symbol for a time in this run, unless that time is old."""
         sources = {reading.moment: reading.source for reading in self._readings(run)}
 
-        def symbol(where: Field, moment: Moment) -> Time | None:
+        def symbol(where: Field, moment: ParsedTime) -> Time | None:
             if moment not in sources:
                 return None
             exact = _exact_source(run, moment)
@@ -101,9 +101,9 @@ class NewTimes:
             discards.add(Discard(transaction, where, Discarded.PRESENT_TIME if is_known else Discarded.COMPUTED_TIME))
         return discards
 
-    def _readings(self, run: Run) -> Iterator[_Reading]:
+    def _readings(self, run: PlayedRun) -> Iterator[_Reading]:
         """A fine time that another transaction has shown is a copy. A coarse one may be equal by coincidence."""
-        firsts: dict[Moment, _Reading] = {}
+        firsts: dict[ParsedTime, _Reading] = {}
         for transaction, where, moment in self._moments(run):
             tick = self._ticks[where]
             if moment not in firsts:
@@ -113,17 +113,17 @@ class NewTimes:
             if firsts[moment].transaction == transaction or tick > MILLISECOND:
                 yield _Reading(transaction, where, moment, firsts[moment].source)
 
-    def _moments(self, run: Run) -> Iterator[tuple[int, Field, Moment]]:
+    def _moments(self, run: PlayedRun) -> Iterator[tuple[int, Field, ParsedTime]]:
         rows = run.rows()
         for transaction, effect in run.effects.items():
             own = [row.fields() for row, writer in rows.items() if writer == transaction]
             for where, value in chain[tuple[Field, Value]](*own, effect.answer.fields()):
                 for stamp in stamps_in(value):
-                    if isinstance(stamp, Moment) and stamp not in self._old:
+                    if isinstance(stamp, ParsedTime) and stamp not in self._old:
                         yield transaction, where, stamp
 
 
-def _exact_source(run: Run, moment: Moment) -> int | None:
+def _exact_source(run: PlayedRun, moment: ParsedTime) -> int | None:
     """The transaction whose now() is a whole number of seconds from the moment."""
     for transaction, effect in run.effects.items():
         if (moment.at - effect.clock.now) % SECOND == 0:
@@ -131,30 +131,32 @@ def _exact_source(run: Run, moment: Moment) -> int | None:
     return None
 
 
-def is_during(clock: Clock, moment: Moment, tick: int) -> bool:
+def is_during(clock: TransactionTimes, moment: ParsedTime, tick: int) -> bool:
     """Whether a clock with this tick can have shown the moment while the transaction ran."""
     return min(clock.now, clock.began) - tick < moment.at <= clock.ended + tick // 2
 
 
-def _minutes(clock: Clock, moment: Moment) -> int:
+def _minutes(clock: TransactionTimes, moment: ParsedTime) -> int:
     return (moment.at - clock.now + _TO_MINUTES) // MINUTE
 
 
 def one_tick_from(new: Collection[Stamp], stable: Collection[Stamp]) -> set[Stamp]:
     """The times that only seem stable, because the second has changed within the first or the last run."""
-    ticked = {stamp.at for stamp in new if isinstance(stamp, Moment)}
-    return {stamp for stamp in stable if isinstance(stamp, Moment) and ticked & {stamp.at - SECOND, stamp.at + SECOND}}
+    ticked = {stamp.at for stamp in new if isinstance(stamp, ParsedTime)}
+    return {
+        stamp for stamp in stable if isinstance(stamp, ParsedTime) and ticked & {stamp.at - SECOND, stamp.at + SECOND}
+    }
 
 
-def is_coarse_present(stamp: Stamp, clock: Clock) -> bool:
+def is_coarse_present(stamp: Stamp, clock: TransactionTimes) -> bool:
     """Whether it is the present in whole milliseconds, which two regions may choose alike."""
-    return isinstance(stamp, Moment) and stamp.tick >= MILLISECOND and abs(stamp.at - clock.now) < _SOON
+    return isinstance(stamp, ParsedTime) and stamp.tick >= MILLISECOND and abs(stamp.at - clock.now) < _SOON
 
 
 # The runs that times need
 
 
-def several_write_times(run: Run) -> bool:
+def several_write_times(run: PlayedRun) -> bool:
     """Then it matters which of them runs first."""
     writers = [effect for effect in run.effects.values() if any(map(_tells_the_time, effect.new_values()))]
     return len(writers) > 1
@@ -164,9 +166,9 @@ def _tells_the_time(value: Value) -> bool:
     return shows_seconds(value) or any(isinstance(stamp, Uuid) and stamp.version == 7 for stamp in stamps_in(value))
 
 
-def has_equal_times(run: Run) -> bool:
+def has_equal_times(run: PlayedRun) -> bool:
     """Whether two transactions wrote the same row with a new time. After `LONG_GAP`, the rows might not be equal."""
-    written: Counter[Row] = Counter()
+    written: Counter[TableRow] = Counter()
     for effect in run.effects.values():
         times = set(filter(shows_seconds, effect.new_values()))
         written.update({row for row in effect.added if times.intersection(row.values)})
@@ -176,9 +178,9 @@ def has_equal_times(run: Run) -> bool:
 # How the search sees a time
 
 
-def in_days(stamp: Stamp, clock: Clock) -> Time | None:
+def in_days(stamp: Stamp, clock: TransactionTimes) -> Time | None:
     """A whole minute is a fixed time, and stays. Any other time may come from a clock: only its days from now count."""
-    if not isinstance(stamp, Moment) or stamp.at % MINUTE == 0:
+    if not isinstance(stamp, ParsedTime) or stamp.at % MINUTE == 0:
         return None
     return Time(None, (stamp.at - clock.now + _TO_DAYS) // _DAY * _DAY)
 
@@ -195,6 +197,6 @@ def is_ambiguous(effect: Effect) -> bool:
     return earliest // MINUTE != latest // MINUTE and any(moment.at % MINUTE == 0 for moment in _moments_of(effect))
 
 
-def _moments_of(effect: Effect) -> list[Moment]:
+def _moments_of(effect: Effect) -> list[ParsedTime]:
     stamps = chain.from_iterable(stamps_in(value) for _, value in effect.fields())
-    return [stamp for stamp in stamps if isinstance(stamp, Moment)]
+    return [stamp for stamp in stamps if isinstance(stamp, ParsedTime)]

@@ -9,7 +9,7 @@ from pghc.explore._checker.discard_rule import NOISY, Discarded
 from pghc.explore._checker.partial_order_reduction import commuting
 from pghc.explore._checker.present_time import has_equal_times, several_write_times
 from pghc.explore._checker.serializability import Check
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.history import effects_of
 from pghc.explore._model.products import POSTGRES
 from pghc.explore._model.values import Column
@@ -27,7 +27,7 @@ class Need(Enum):
     MORE_PASSES = auto()
 
 
-def judged(trial: Trial, ignored: frozenset[Column], done: Collection[Need], *, may_skip: bool) -> Check | Need:
+def judged(trial: PlayedGroup, ignored: frozenset[Column], done: Collection[Need], *, may_skip: bool) -> Check | Need:
     """The check, or the runs that it needs first. ``done``: the runs that the trial has, or that would add nothing.
 
     ``may_skip``: each transaction has a `Footprint`.

@@ -13,27 +13,27 @@ from pghc.explore._checker.discard_rule import Discarded, violations
 from pghc.explore._checker.ignored_columns import Mask
 from pghc.explore._checker.normalization import normalized
 from pghc.explore._checker.one_winner import second_winners
-from pghc.explore._model.anomaly import Anomaly, Finding, Kind, Variant, worst
-from pghc.explore._model.evidence import Runs, Trial
-from pghc.explore._model.history import Run, effects_of
+from pghc.explore._model.anomaly import AnomalyKind, Finding, RunAnomaly, Variant, worst
+from pghc.explore._model.evidence import PlayedGroup, Runs
+from pghc.explore._model.history import PlayedRun, effects_of
 from pghc.explore._model.rows import State
 from pghc.explore._model.schedule import Admits, Schedule
 from pghc.explore._model.values import Column
 
 
 @dataclass(frozen=True, eq=False)
-class Verdict:
+class RunVerdict:
     """The finding of one run. ``run`` and ``serial`` have symbols, and hide the ``ignored``. ``raw`` is as it ran.
 
     ``doubts``: why it is unknown. ``retries``: see `retries_of`.
     """
 
     finding: Finding
-    run: Run
-    raw: Run
-    serial: Sequence[Run]
+    run: PlayedRun
+    raw: PlayedRun
+    serial: Sequence[PlayedRun]
     ignored: frozenset[Column]
-    doubts: Sequence[Anomaly]
+    doubts: Sequence[RunAnomaly]
     retries: Sequence[Schedule]
 
     def occurs(self, admits: Admits) -> bool:
@@ -48,7 +48,7 @@ class Verdict:
 class Check:
     """The ``verdicts`` of a trial, one for each replicated run, if the values of these columns do not matter."""
 
-    def __init__(self, trial: Trial, ignored: frozenset[Column] = frozenset()) -> None:
+    def __init__(self, trial: PlayedGroup, ignored: frozenset[Column] = frozenset()) -> None:
         self.trial, self.ignored = trial, ignored
 
         # Make the runs comparable
@@ -72,13 +72,13 @@ class Check:
     def finding(self, admits: Admits) -> Finding:
         return worst(verdict.finding for verdict in self.verdicts if verdict.occurs(admits))
 
-    def _verdict(self, raw: Run, masked: Run, run: Run) -> Verdict:
+    def _verdict(self, raw: PlayedRun, masked: PlayedRun, run: PlayedRun) -> RunVerdict:
         finding = self._fault(masked, run)
         doubts = [] if finding else list(self._doubts(run))
         finding = finding or ("unknown" if doubts else "safe")
-        return Verdict(finding, run, raw, self.serial, self.ignored, doubts, retries_of(raw, self.trial))
+        return RunVerdict(finding, run, raw, self.serial, self.ignored, doubts, retries_of(raw, self.trial))
 
-    def _fault(self, masked: Run, run: Run) -> Finding | None:
+    def _fault(self, masked: PlayedRun, run: PlayedRun) -> Finding | None:
         """``masked`` still has its new values. Two that differ may have the same symbol."""
         if run.unmatched:
             return None
@@ -95,10 +95,10 @@ class Check:
             return "reader"
         return None
 
-    def _doubts(self, run: Run) -> Iterator[Anomaly]:
+    def _doubts(self, run: PlayedRun) -> Iterator[RunAnomaly]:
         if run.unmatched:
             written = set[str]().union(*(effect.writes for effect in run.effects.values()))
-            yield Anomaly(Kind.EMULATION, ", ".join(sorted(written)), related=(run.unmatched,))
+            yield RunAnomaly(AnomalyKind.EMULATION, ", ".join(sorted(written)), related=(run.unmatched,))
             return
         if run.schedule.is_total and not (self.by_chance and self.trial.shares_numbers):
             return  # it is a run of one database, whatever chance does
@@ -109,23 +109,25 @@ class Check:
                 fields = {discard.field for discard in forbidden if discard.what is Discarded.CHOICE}
                 fields.update(self._varying.get(transaction, ()))
                 variant = Variant.DRAW if transaction in self._choosers else Variant.PLAIN
-                yield Anomaly(Kind.CHANCE, name, variant, tuple(sorted(fields, key=str)))
+                yield RunAnomaly(AnomalyKind.CHANCE, name, variant, tuple(sorted(fields, key=str)))
             elif forbidden:
                 is_opaque = any(discard.what is Discarded.OPAQUE_OBJECT for discard in forbidden)
                 related = tuple(sorted({discard.field for discard in forbidden}, key=str))
-                yield Anomaly(Kind.RANDOM_VALUE, name, Variant.OPAQUE if is_opaque else Variant.PLAIN, related)
+                yield RunAnomaly(
+                    AnomalyKind.RANDOM_VALUE, name, Variant.OPAQUE if is_opaque else Variant.PLAIN, related
+                )
 
     def _reproducible(self, runs: Runs) -> Runs:
         """Shared numbers vary with the schedule, which does not count as chance."""
         return Runs(runs.passes) if self.trial.shares_numbers else runs
 
 
-def with_same_end(run: Run, serial: Iterable[Run]) -> list[Run]:
+def with_same_end(run: PlayedRun, serial: Iterable[PlayedRun]) -> list[PlayedRun]:
     """The serial runs that end with the rows and the answers of this run."""
     return [other for other in serial if other.ends[0] == run.ends[0] and other.answers == run.answers]
 
 
-def explains(serial: Iterable[Run], history: Sequence[State]) -> bool:
+def explains(serial: Iterable[PlayedRun], history: Sequence[State]) -> bool:
     """Whether one of these serial runs passes through all these states, in their order."""
     for run in serial:
         rest = iter(run.history(0))
@@ -134,7 +136,7 @@ def explains(serial: Iterable[Run], history: Sequence[State]) -> bool:
     return False
 
 
-def retries_of(run: Run, trial: Trial) -> list[Schedule]:
+def retries_of(run: PlayedRun, trial: PlayedGroup) -> list[Schedule]:
     """The schedules in which Postgres' retry of a blocked step succeeds, after transactions that are under way.
 
     For example, an insert of the name "ada" waits until the rename of the old "ada" has arrived. The link has not
@@ -152,7 +154,7 @@ def retries_of(run: Run, trial: Trial) -> list[Schedule]:
     return retries
 
 
-def _began_alike(run: Run, other: Run, *, all_clocks: bool) -> bool:
+def _began_alike(run: PlayedRun, other: PlayedRun, *, all_clocks: bool) -> bool:
     """Whether the transactions that ``run`` has committed did the same in ``other``."""
     commits = [transaction for transaction in other.effects if transaction in run.effects]
     if other.schedule.homes != run.schedule.homes or (all_clocks and commits != list(run.effects)):

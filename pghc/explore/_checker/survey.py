@@ -8,11 +8,11 @@ from dataclasses import replace
 from itertools import chain
 
 from pghc.explore._checker.group_result import GroupResult
-from pghc.explore._checker.outcome import Outcome
+from pghc.explore._checker.outcome import GroupOutcome
 from pghc.explore._checker.serializability import Check
 from pghc.explore._checker.warnings import caches_and_timers, coverage, local_state
 from pghc.explore._checker.warnings.behaviour import Behaviour, behaviours_of
-from pghc.explore._model.evidence import Evidence
+from pghc.explore._model.evidence import SearchEvidence
 from pghc.explore._model.history import effects_of
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import Caveat, Note, WarningKind
@@ -21,7 +21,7 @@ from pghc.explore._model.warning import Caveat, Note, WarningKind
 class Survey:
     """``collision``: the check of the first group whose sequences collided. From there on, all groups had ranges."""
 
-    def __init__(self, evidence: Evidence, checks: Sequence[Check], collision: Check | None = None) -> None:
+    def __init__(self, evidence: SearchEvidence, checks: Sequence[Check], collision: Check | None = None) -> None:
         self.evidence, self.checks, self._collision = evidence, checks, collision
         self.replication = evidence.replication
         self.ignored = checks[0].ignored
@@ -34,7 +34,7 @@ class Survey:
         self.notes = [*coverage.notes(self.behaviours, first_checks), *self._notes()]
 
         self.outcomes = list(self._outcomes())
-        by_group: dict[Hashable, list[Outcome]] = defaultdict(list)
+        by_group: dict[Hashable, list[GroupOutcome]] = defaultdict(list)
         for outcome in self.outcomes:
             by_group[outcome.trial.names, outcome.collisions].append(outcome)
         self.idle = [outcomes[0].trial.names for outcomes in by_group.values() if self._is_idle(outcomes)]
@@ -65,7 +65,7 @@ class Survey:
         """Without repeats, the user has asked only about the first rows."""
         return bool(self.evidence.why_incomplete or (self.evidence.reach.repeats and names in self.idle))
 
-    def _warnings(self, behaviours: Sequence[Behaviour], evidence: Evidence) -> list[Caveat]:
+    def _warnings(self, behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> list[Caveat]:
         found = [] if evidence.stop else coverage.warnings(behaviours, evidence)  # they speak of all orders
         found += local_state.warnings(behaviours, evidence)
         if not self.evidence.has_ranges and not self._has_single_users:
@@ -87,7 +87,7 @@ class Survey:
         """``together`` asks about one moment, in which a sequence with a single user does no harm."""
         return self.evidence.together and not any(check.trial.shared for check in self.checks)
 
-    def _is_idle(self, outcomes: Sequence[Outcome]) -> bool:
+    def _is_idle(self, outcomes: Sequence[GroupOutcome]) -> bool:
         """Whether two writers could meet, but neither has written in any of their runs."""
         names, by_name = outcomes[0].trial.names, {behaviour.name: behaviour for behaviour in self.behaviours}
         if self.evidence.why_incomplete or len(names) != 2 or outcomes[0].untested:
@@ -98,13 +98,13 @@ class Survey:
         effects += effects_of(chain.from_iterable(outcome.trial.runs.serial for outcome in outcomes))
         return bool(self.usage[names[0]].meets(self.usage[names[1]])) and not any(effect.changes for effect in effects)
 
-    def _outcomes(self) -> Iterator[Outcome]:
+    def _outcomes(self) -> Iterator[GroupOutcome]:
         """The collision comes first, and speaks for all sequences. Its group follows only if ranges leave a finding."""
         untested = {warning.subject for warning in self.warnings if warning.kind is WarningKind.UNTESTED}
 
-        def outcome(check: Check, collisions: Iterable[str] = ()) -> Outcome:
+        def outcome(check: Check, collisions: Iterable[str] = ()) -> GroupOutcome:
             own = tuple(name for name in dict.fromkeys(check.trial.names) if name in untested)
-            return Outcome(check, tuple(sorted(collisions)), own)
+            return GroupOutcome(check, tuple(sorted(collisions)), own)
 
         if self._collision:
             yield outcome(self._collision, set[str]().union(*(check.trial.ranged for check in self.checks)))

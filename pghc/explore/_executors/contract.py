@@ -14,7 +14,7 @@ from pghc.explore._model.history import Effect
 from pghc.explore._model.schema import Schema
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._postgres.catalog import Catalog
-from pghc.explore._postgres.database import Database
+from pghc.explore._postgres.database import ScratchDatabase
 from pghc.explore._wording import printable
 
 
@@ -22,7 +22,7 @@ class Executor(Protocol):
     """Runs transactions for one database, their home."""
 
     #: The database that gets their SQL.
-    database: Database
+    database: ScratchDatabase
 
     def run(self, number: int, transaction: Transaction) -> Effect:
         """Run a transaction on the rows of its home, and commit its writes there behind the marker ``number``.

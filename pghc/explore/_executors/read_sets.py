@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 
 from pghc.explore._executors.contract import Executor
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._postgres.catalog import Catalog
 from pghc.explore._postgres.server_log import ServerLog
 
@@ -30,7 +30,7 @@ def watching(executors: Iterable[Executor], catalog: Catalog, tables: Iterable[s
         yield watched
 
 
-def reported_rows(log: ServerLog, catalog: Catalog) -> frozenset[Row]:
+def reported_rows(log: ServerLog, catalog: Catalog) -> frozenset[TableRow]:
     rows = set()
     for message in set(log.messages()):
         if report := _REPORT.fullmatch(message.text):

@@ -28,12 +28,12 @@ from pghc.explore._executors.contract import (
     with_hidden_sql,
 )
 from pghc.explore._model import sql_text
-from pghc.explore._model.history import Answer, AnswerPart, Clock, Effect, ReadSet
+from pghc.explore._model.history import Answer, AnswerPart, Effect, ReadSet, TransactionTimes
 from pghc.explore._model.rows import MOST_ROWS
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import AnswerField
 from pghc.explore._postgres.catalog import Catalog
-from pghc.explore._postgres.database import Database
+from pghc.explore._postgres.database import ScratchDatabase
 from pghc.plumbing._threads import Worker
 
 Connection = psycopg.Connection[Any]
@@ -72,7 +72,7 @@ class _Opening(NamedTuple):
     large_writes: int
 
 
-class _Closing(NamedTuple):
+class _ClosingRow(NamedTuple):
     """The row of ``_explore.close``."""
 
     reads: list[int]
@@ -86,7 +86,7 @@ class _Closing(NamedTuple):
 class SqlExecutor:
     """The `Executor` that runs transactions in their home. If one fails, only its marker is committed."""
 
-    def __init__(self, database: Database, connection: Connection, catalog: Catalog, timeout: float) -> None:
+    def __init__(self, database: ScratchDatabase, connection: Connection, catalog: Catalog, timeout: float) -> None:
         self.database = database
         self._connection = connection
         self._catalog = catalog
@@ -132,7 +132,7 @@ class SqlExecutor:
                     effect = self._attempt(transaction)
                     ended = now()
                     (row,) = ours.execute(f"select * from _explore.close({opening.large_writes}); {_FORGET}")
-                    closing = _Closing._make(row)
+                    closing = _ClosingRow._make(row)
                     if closing.unjudged:
                         used = Unreplicated[closing.unjudged]
                         used = kind_of_ddl(effect.sql, self._catalog.schema) if used is Unreplicated.DDL else used
@@ -146,7 +146,7 @@ class SqlExecutor:
         has_freed_locks = effect.failed or any(sql_text.words(text) >= {"rollback", "to"} for text in effect.sql)
         return replace(
             effect,
-            clock=Clock(opening.clock, opening.clock, ended),
+            clock=TransactionTimes(opening.clock, opening.clock, ended),
             reads=ReadSet(self._catalog.named(closing.reads), is_complete=not has_freed_locks),
             draws=self._catalog.named(closing.draws),
             targets=self._catalog.named(closing.targets),

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from pghc.errors import BadInput
-from pghc.explore._model.anomaly import Kind, NameKind
+from pghc.explore._model.anomaly import AnomalyKind, NameKind
 from pghc.explore._model.schema import Table
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import UnrunWrite, WarningKind
@@ -20,7 +20,7 @@ from pghc.explore._wording import printable
 _FOR = " for "
 
 
-class Entry(NamedTuple):
+class AcceptLine(NamedTuple):
     """One line of ``[accept]``. ``operations``: those after "for". If there are none, all operations are covered.
 
     ``as_operations``: the ``subjects``, split as a list of operations. So "pay, then ship" does not list "pay".
@@ -43,7 +43,7 @@ class Entry(NamedTuple):
         return not self.operations or all(_is_among(operation, self.operations) for operation in operations)
 
 
-def entry_of(name: str, reason: str, operations: Collection[str]) -> Entry:
+def entry_of(name: str, reason: str, operations: Collection[str]) -> AcceptLine:
     """``operations``: all names of operations. They tell the "for" of an entry from that of "search for items"."""
     kind, _, rest = name.partition(":")
     kind, rest = kind.strip(), rest.strip()
@@ -51,9 +51,9 @@ def entry_of(name: str, reason: str, operations: Collection[str]) -> Entry:
     while position >= 0 and _unknown(rest, operations):
         subjects, narrowing = rest[:position], rest[position + len(_FOR) :]
         if not _unknown(narrowing, operations):
-            return Entry(name, reason, kind, subjects, _items(subjects, operations), _items(narrowing, operations))
+            return AcceptLine(name, reason, kind, subjects, _items(subjects, operations), _items(narrowing, operations))
         position = rest.find(_FOR, position + 1)
-    return Entry(name, reason, kind, rest, _items(rest, operations))
+    return AcceptLine(name, reason, kind, rest, _items(rest, operations))
 
 
 def name_for_operation(kind: NameKind, subject: str, operation: str) -> str:
@@ -63,7 +63,7 @@ def name_for_operation(kind: NameKind, subject: str, operation: str) -> str:
 
 def check_names(accepted: Iterable[str], operations: Collection[str], tables: Iterable[Table] | None = None) -> None:
     """Raises `BadInput` for a name that no report on this input can have. ``tables``: the schema's, once known."""
-    kinds = {kind.label: kind.subject for kind in (*WarningKind, *Kind, *UnrunWrite)}
+    kinds = {kind.label: kind.subject for kind in (*WarningKind, *AnomalyKind, *UnrunWrite)}
     known: dict[str, Collection[str]] = {"operation": operations}
     if tables is not None:
         table_names, column_names = [], []

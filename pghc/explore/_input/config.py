@@ -37,7 +37,7 @@ _TOML = re.compile(r"""(?:\s|#.*+)*+(?:\[|[\w"'-]+[ \t]*=)""")
 
 
 @dataclass(frozen=True)
-class Settings:
+class ExploreSettings:
     """The fields are the keys of the file. ``folder``: where the commands run."""
 
     migrate: Operation | None = None
@@ -61,10 +61,10 @@ class Settings:
     def has_functions(self) -> bool:
         return any(map(callable, [self.migrate, self.seed, *self.operations.values()]))
 
-    def updated(self, options: Settings) -> Settings:
+    def updated(self, options: ExploreSettings) -> ExploreSettings:
         """These settings with the caller's. Names are added, and other values are replaced."""
         given = {}
-        for setting in fields(Settings):
+        for setting in fields(ExploreSettings):
             if setting.name in KEYS and (value := getattr(options, setting.name)):
                 given[setting.name] = value
         return replace(
@@ -81,7 +81,7 @@ def is_toml(path: Path, text: str) -> bool:
     return bool(_TOML.match(_unfenced(text))) or (path.suffix.lower() == ".toml" and ";" not in text)
 
 
-def from_toml(path: Path, text: str) -> Settings:
+def from_toml(path: Path, text: str) -> ExploreSettings:
     """Raises `BadInput`."""
     try:
         values = tomllib.loads(_unfenced(text))
@@ -101,7 +101,7 @@ def from_toml(path: Path, text: str) -> Settings:
         raise BadInput(f"{path}: {error.what}", error.remedy) from None
 
 
-def checked(values: Mapping[str, object]) -> Settings:
+def checked(values: Mapping[str, object]) -> ExploreSettings:
     """The settings with these values, by key. None stands for a missing one. Raises `BadInput`."""
     serve, ranges = _step("serve", values.get("serve")), values.get("ranges", False)
     ready, repeats = _step("ready", values.get("ready")), values.get("repeats")
@@ -113,7 +113,7 @@ def checked(values: Mapping[str, object]) -> Settings:
         raise BadInput(f"`repeats` is {repeats!r}", f"Give a whole number from 0 to {MOST_REPEATS:,}.")
     if not isinstance(ranges, bool):
         raise BadInput(f"`ranges` is {ranges!r}", "Write true or false, without quotes.")
-    return Settings(
+    return ExploreSettings(
         migrate=_step("migrate", values.get("migrate")),
         serve=serve,
         ready=ready,

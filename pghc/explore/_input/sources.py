@@ -19,7 +19,7 @@ from pghc._sql.migrations.tools import Migration
 from pghc._sql.statements import place, split
 from pghc.errors import BadInput
 from pghc.explore._input import config, markers
-from pghc.explore._input.config import Settings
+from pghc.explore._input.config import ExploreSettings
 from pghc.explore._model.transaction import Transaction
 
 Function = Callable[[psycopg.Connection[Any]], object]
@@ -36,7 +36,7 @@ class Input:
 
     schema: tuple[scripts.Script, ...]
     transactions: tuple[Transaction, ...]
-    settings: Settings = field(default_factory=Settings)
+    settings: ExploreSettings = field(default_factory=ExploreSettings)
     left_out: tuple[str, ...] = ()
     #: The files and folders that the user has named.
     paths: tuple[Path, ...] = ()
@@ -52,16 +52,16 @@ class Input:
         return replace(self, transactions=kept, left_out=tuple(name for name in known if name not in wanted))
 
 
-def read(sources: Sequence[Source], ordered: Collection[str] = (), options: Settings | None = None) -> Input:
+def read(sources: Sequence[Source], ordered: Collection[str] = (), options: ExploreSettings | None = None) -> Input:
     """``options`` are added to the settings of a TOML file among the sources. Raises `BadInput`."""
-    reader = _Reader()
+    reader = _SourceSorter()
     for source in sources:
         reader.add(source)
     transactions, from_files = reader.transactions, reader.settings
     if len(from_files) > 1:
         raise BadInput(f"there are {len(from_files)} TOML files", "Give one, or explore them one after the other.")
-    settings = from_files[0] if from_files else Settings()
-    settings = settings.updated(config.checked({"ordered": ordered})).updated(options or Settings())
+    settings = from_files[0] if from_files else ExploreSettings()
+    settings = settings.updated(config.checked({"ordered": ordered})).updated(options or ExploreSettings())
     for name, operation in settings.operations.items():
         transactions.append(Transaction(name, operation=operation))
     _check_names(transactions, settings)
@@ -71,13 +71,13 @@ def read(sources: Sequence[Source], ordered: Collection[str] = (), options: Sett
     return Input(tuple(reader.schema), tuple(marked), settings, paths=tuple(reader.paths))
 
 
-class _Reader:
+class _SourceSorter:
     """Sorts the parts of each source into schema, transactions and the settings of TOML files."""
 
     def __init__(self) -> None:
         self.schema: list[scripts.Script] = []
         self.transactions: list[Transaction] = []
-        self.settings: list[Settings] = []
+        self.settings: list[ExploreSettings] = []
         self.paths: list[Path] = []
 
     def add(self, source: Source) -> None:
@@ -124,7 +124,7 @@ class _Reader:
         return schema
 
 
-def _check_names(transactions: Sequence[Transaction], settings: Settings) -> None:
+def _check_names(transactions: Sequence[Transaction], settings: ExploreSettings) -> None:
     names = [transaction.name for transaction in transactions]
     if not names and settings.has_application:
         raise BadInput("there is no operation", 'Write a line "NAME" = "COMMAND" for each one below [operations].')

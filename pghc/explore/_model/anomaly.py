@@ -34,7 +34,7 @@ class NameKind(Enum):
         return f"{self.label}: {', '.join(map(str, subjects))}"
 
 
-class Kind(NameKind):
+class AnomalyKind(NameKind):
     """Of an anomaly, and so of a cause. ``docs/explore/report.md`` explains each."""
 
     SEQUENCE = "sequence", "sequence"
@@ -74,13 +74,13 @@ class Variant(Enum):
 
 
 #: The anomalies with one topic have one name.
-Topic = tuple[Kind, str | Column]
+Topic = tuple[AnomalyKind, str | Column]
 
 
-class Anomaly(NamedTuple):
+class RunAnomaly(NamedTuple):
     """One reason why a run is not safe."""
 
-    kind: Kind
+    kind: AnomalyKind
     subject: str | Column
     variant: Variant = Variant.PLAIN
     #: The columns that undo it, the parent of a foreign key, the fields that have varied, a refusal or a gap.

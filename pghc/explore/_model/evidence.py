@@ -8,16 +8,16 @@ from functools import cached_property
 from itertools import chain
 from typing import NamedTuple
 
-from pghc.explore._model.history import Effect, Run
+from pghc.explore._model.history import Effect, PlayedRun
 from pghc.explore._model.products import POSTGRES
-from pghc.explore._model.rows import FIRST_ROWS, Change, Row, StartState
+from pghc.explore._model.rows import FIRST_ROWS, Change, StartState, TableRow
 from pghc.explore._model.schedule import Admits, deliveries
-from pghc.explore._model.schema import Position, Schema
+from pghc.explore._model.schema import Schema, SequencePosition
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
 
 #: For each transaction, the positions that give it a range of its own in each sequence.
-Ranges = Mapping[int, Sequence[Position]]
+Ranges = Mapping[int, Sequence[SequencePosition]]
 
 
 @dataclass(frozen=True)
@@ -27,27 +27,27 @@ class Runs:
     The first and the last pass enclose the ``replicated`` runs in time.
     """
 
-    passes: Sequence[Sequence[Run]] = ()
-    replicated: Sequence[Run] = ()
+    passes: Sequence[Sequence[PlayedRun]] = ()
+    replicated: Sequence[PlayedRun] = ()
 
-    def __iter__(self) -> Iterator[Run]:
+    def __iter__(self) -> Iterator[PlayedRun]:
         return chain(*self.passes, self.replicated)
 
     @property
-    def serial(self) -> Sequence[Run]:
+    def serial(self) -> Sequence[PlayedRun]:
         return self.passes[0] if self.passes else ()
 
     @property
-    def executed(self) -> list[Run]:
+    def executed(self) -> list[PlayedRun]:
         """The runs that are not replays. Only they have new values."""
         return [run for run in self if not run.is_replay]
 
-    def mapped(self, change: Callable[[Run], Run]) -> Runs:
+    def mapped(self, change: Callable[[PlayedRun], PlayedRun]) -> Runs:
         return Runs([list(map(change, runs)) for runs in self.passes], list(map(change, self.replicated)))
 
 
 @dataclass(frozen=True)
-class Trial:
+class PlayedGroup:
     """One pair or group of transactions with its runs. If they cannot meet, none of the runs is replicated."""
 
     transactions: Sequence[Transaction]
@@ -56,7 +56,7 @@ class Trial:
     #: How many schedules the trial covers.
     orders: int = 0
     #: Serial runs whose read sets have rows.
-    watched: Sequence[Run] = ()
+    watched: Sequence[PlayedRun] = ()
     #: The sequences from which several of the transactions draw.
     shared: tuple[str, ...] = ()
     ranges: Ranges = field(default_factory=dict)
@@ -122,7 +122,7 @@ class Probe(NamedTuple):
 
 
 @dataclass
-class Observations:
+class UnrepeatableWork:
     """An application's work that no region can repeat. *Stray* means: while no operation ran."""
 
     requests: dict[str, list[Request]] = field(default_factory=dict)
@@ -139,7 +139,7 @@ class Observations:
     password: str = field(default="", repr=False)
 
 
-class Limit(NamedTuple):
+class PossibleLimit(NamedTuple):
     """The repeats of ``writer`` found no end, and ``reader`` looks at their rows. It may count them, up to a limit."""
 
     reader: str
@@ -154,7 +154,7 @@ class Reach:
     repeats: int = 0
     #: The transactions that could have been repeated further.
     endless: list[str] = field(default_factory=list)
-    limits: list[Limit] = field(default_factory=list)
+    limits: list[PossibleLimit] = field(default_factory=list)
     #: The operations whose repeats ended only because a client could do nothing, each with that client's number.
     unknown_clients: dict[str, int] = field(default_factory=dict)
     #: The pairs that were not played from all their start states.
@@ -162,13 +162,13 @@ class Reach:
     #: A refusal on a later state, and whether it has ended the search.
     error: str = ""
     is_cut_short: bool = False
-    #: As in `Evidence`, but seen only on the later states.
-    observations: Observations = field(default_factory=Observations)
-    numbered: dict[Column, Row] = field(default_factory=dict)
+    #: As in `SearchEvidence`, but seen only on the later states.
+    observations: UnrepeatableWork = field(default_factory=UnrepeatableWork)
+    numbered: dict[Column, TableRow] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
-class Evidence:
+class SearchEvidence:
     """What the search under one ``replication`` has learned besides its trials."""
 
     schema: Schema
@@ -179,8 +179,8 @@ class Evidence:
     #: How many schedules the trials on the first rows cover, including the second try with ranges.
     orders: int = 0
     #: With ranges, the columns that get a number from a sequence, each with such a row.
-    numbered: Mapping[Column, Row] = field(default_factory=dict)
-    observations: Observations = field(default_factory=Observations)
+    numbered: Mapping[Column, TableRow] = field(default_factory=dict)
+    observations: UnrepeatableWork = field(default_factory=UnrepeatableWork)
     reach: Reach = field(default_factory=Reach)
     #: The transactions that ``only`` has left out.
     left_out: tuple[str, ...] = ()

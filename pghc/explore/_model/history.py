@@ -9,7 +9,7 @@ from functools import cache, cached_property
 from itertools import chain
 from typing import Literal, NamedTuple
 
-from pghc.explore._model.rows import UNCHANGED, Change, Rewrite, Row, State, Update, net, tables_in
+from pghc.explore._model.rows import UNCHANGED, Change, Rewrite, State, TableRow, Update, net, tables_in
 from pghc.explore._model.schedule import Schedule, Step
 from pghc.explore._model.values import AnswerField, Field, Value
 
@@ -59,13 +59,13 @@ class ReadSet:
     tables: frozenset[str] = frozenset()
     is_complete: bool = True
     watched: frozenset[str] = frozenset()
-    rows: frozenset[Row] = frozenset()
+    rows: frozenset[TableRow] = frozenset()
 
     def may_include(self, table: str) -> bool:
         return table in self.tables or not self.is_complete
 
 
-class Clock(NamedTuple):
+class TransactionTimes(NamedTuple):
     """A transaction's ``now()``, and the moments between which its code can have read any other clock."""
 
     now: int = 0
@@ -80,7 +80,7 @@ class Effect:
     changes: tuple[Change, ...] = ()
     answer: Answer = field(default_factory=Answer)
     failed: bool = False
-    clock: Clock = field(default_factory=Clock)
+    clock: TransactionTimes = field(default_factory=TransactionTimes)
     reads: ReadSet = field(default_factory=ReadSet)
     draws: frozenset[str] = frozenset()  # sequences
     targets: frozenset[str] = frozenset()  # tables that it has tried to write
@@ -95,11 +95,11 @@ class Effect:
         return tables_in(self.changes)
 
     @property
-    def added(self) -> list[Row]:
+    def added(self) -> list[TableRow]:
         return [row for row, count in self.changes if count > 0]
 
     @property
-    def removed(self) -> list[Row]:
+    def removed(self) -> list[TableRow]:
         return [row for row, count in self.changes if count < 0]
 
     @property
@@ -108,7 +108,7 @@ class Effect:
         return {*self.reads.tables, *(row.table.name for row in self.removed), *(self.targets - self.writes)}
 
     @cached_property
-    def updates(self) -> dict[Row, Update]:
+    def updates(self) -> dict[TableRow, Update]:
         """The rows that it has updated, by their identity."""
         first_versions = {row.identity: row for row in reversed(self.removed)}
         updates = {}
@@ -160,14 +160,14 @@ class Loss(NamedTuple):
     """
 
     kind: Literal["older", "overwritten", "missing", "discarded", "truncate"]
-    row: Row
+    row: TableRow
     write: Literal["insert", "update", "delete", "truncate"]
     rival: int | None = None
     refusal: Refusal | None = None  # for which a whole transaction was discarded
 
 
 @dataclass(frozen=True)
-class Run:
+class PlayedRun:
     """``states``: the region's rows after each step. The run ends early at the ``refusal`` of step ``blocked``."""
 
     schedule: Schedule
@@ -198,9 +198,9 @@ class Run:
     def all_losses(self) -> list[Loss]:
         return list(chain.from_iterable(self.losses.values()))
 
-    def rows(self) -> dict[Row, int]:
+    def rows(self) -> dict[TableRow, int]:
         """Every row of the run, with the first transaction that wrote it or removed it."""
-        rows: dict[Row, int] = {}
+        rows: dict[TableRow, int] = {}
         for transaction, effect in self.effects.items():
             for row, _ in effect.changes:
                 rows.setdefault(row, transaction)
@@ -209,7 +209,7 @@ class Run:
                 rows.setdefault(row, step.transaction)
         return rows
 
-    def rewritten(self, rewrite: Rewrite) -> Run:
+    def rewritten(self, rewrite: Rewrite) -> PlayedRun:
         """The run with other values in all its rows and answers."""
         new_row = cache(lambda row: row.rewritten(rewrite))
         new_state = cache(lambda state: net((new_row(row), count) for row, count in state))
@@ -227,5 +227,5 @@ class Run:
         return replace(self, effects=effects, states=states, losses=losses)
 
 
-def effects_of(runs: Iterable[Run]) -> Iterator[Effect]:
+def effects_of(runs: Iterable[PlayedRun]) -> Iterator[Effect]:
     return chain.from_iterable(run.effects.values() for run in runs)

@@ -15,7 +15,7 @@ from enum import Enum
 from typing import Literal, NamedTuple
 
 
-class Rules(NamedTuple):
+class ProductRules(NamedTuple):
     #: The unique keys in which an insert looks for a row to replace. The first row that it finds decides.
     insert_searches: Literal["the primary key", "the primary key, then the others", "all keys, oldest first"]
     #: Whether these include partial indexes, even if the new row is outside the index's condition.
@@ -44,7 +44,7 @@ class Product(NamedTuple):
     title: str
     version: str
     settings: tuple[str, ...]
-    rules: Rules
+    rules: ProductRules
     gaps: tuple[Gap, ...] = ()
 
 
@@ -53,7 +53,7 @@ PRODUCTS = {
         "pglogical",
         "2.4.2",
         ("pglogical.conflict_resolution = last_update_wins", "track_commit_timestamp = on"),
-        Rules(
+        ProductRules(
             insert_searches="the primary key, then the others",
             searches_partial_keys=False,
             update_of_missing_row="is skipped",
@@ -68,7 +68,7 @@ PRODUCTS = {
         "pgactive",
         "2.1.8",
         ("pgactive.skip_ddl_replication = on", "track_commit_timestamp = on"),
-        Rules(
+        ProductRules(
             insert_searches="all keys, oldest first",
             searches_partial_keys=True,
             update_of_missing_row="is skipped",
@@ -88,7 +88,7 @@ PRODUCTS = {
             "spock.check_all_uc_indexes = off",
             "track_commit_timestamp = on",
         ),
-        Rules(
+        ProductRules(
             insert_searches="the primary key",
             searches_partial_keys=False,
             update_of_missing_row="fails",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from pghc.explore._model.schema import Position, Schema, Table
+from pghc.explore._model.schema import Schema, SequencePosition, Table
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import IGNORED, Column, Field, Value
 
@@ -16,7 +16,7 @@ MOST_ROWS = 10_000
 Rewrite = Callable[[Field, Value], Value]
 
 
-class Row(NamedTuple):
+class TableRow(NamedTuple):
     table: Table
     values: tuple[Value, ...]
 
@@ -25,10 +25,10 @@ class Row(NamedTuple):
         return dict(zip(self.table.columns, self.values, strict=True))
 
     @property
-    def identity(self) -> Row:
+    def identity(self) -> TableRow:
         """Equal for all versions of a row. Without a key, that is the whole row."""
         key = self.table.key or self.table.columns
-        return Row(self.table, tuple(value if column in key else None for column, value in self.cells.items()))
+        return TableRow(self.table, tuple(value if column in key else None for column, value in self.cells.items()))
 
     @property
     def is_ignored(self) -> bool:
@@ -38,13 +38,13 @@ class Row(NamedTuple):
     def fields(self) -> Iterator[tuple[Column, Value]]:
         return zip(self.table.fields, self.values, strict=True)
 
-    def rewritten(self, rewrite: Rewrite) -> Row:
-        return Row(self.table, tuple(map(rewrite, self.table.fields, self.values)))
+    def rewritten(self, rewrite: Rewrite) -> TableRow:
+        return TableRow(self.table, tuple(map(rewrite, self.table.fields, self.values)))
 
 
 class Update(NamedTuple):
-    old: Row
-    new: Row
+    old: TableRow
+    new: TableRow
 
     @property
     def columns(self) -> list[str]:
@@ -54,7 +54,7 @@ class Update(NamedTuple):
 
 
 #: A row, and how many copies of it were added. Negative if they were removed. An update is one of each.
-Change = tuple[Row, int]
+Change = tuple[TableRow, int]
 #: The contents of a database, as its difference from the run's start state. So unchanged rows cost nothing.
 State = frozenset[Change]
 UNCHANGED: State = frozenset()
@@ -64,10 +64,10 @@ class StartState(NamedTuple):
     """The rows of all databases when a run begins, as their difference from the first rows. Removals come first."""
 
     changes: tuple[Change, ...] = ()
-    sequences: tuple[Position, ...] = ()
+    sequences: tuple[SequencePosition, ...] = ()
     path: tuple[Transaction, ...] = ()  # the steps from the first rows to here
 
-    def position_of(self, sequence: str, schema: Schema) -> Position:
+    def position_of(self, sequence: str, schema: Schema) -> SequencePosition:
         moved = [position for position in self.sequences if position.sequence == sequence]
         return moved[0] if moved else schema.sequences[sequence]
 
@@ -82,7 +82,7 @@ def net(changes: Iterable[Change]) -> State:
 
 def net_in_order(changes: Iterable[Change]) -> list[Change]:
     """What the changes add up to: the removed rows, then the added ones in the order in which they came."""
-    total: dict[Row, int] = {}
+    total: dict[TableRow, int] = {}
     for row, count in changes:
         total[row] = total.pop(row, 0) + count
     remaining = [(row, count) for row, count in total.items() if count and not row.is_ignored]

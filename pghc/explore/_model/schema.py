@@ -38,7 +38,7 @@ class Table:
         return column in self.key or column in self.references or any(column in index for index in self.unique)
 
 
-class Position(NamedTuple):
+class SequencePosition(NamedTuple):
     """Where a sequence stands, as the arguments of ``setval``."""
 
     sequence: str
@@ -57,7 +57,7 @@ class Schema:
 
     tables: Mapping[str, Table] = field(default_factory=dict)
     aliases: Mapping[str, Sequence[Sequence[str]]] = field(default_factory=dict)
-    sequences: Mapping[str, Position] = field(default_factory=dict)
+    sequences: Mapping[str, SequencePosition] = field(default_factory=dict)
     definitions: sql_text.Definitions = field(default_factory=dict)
     unforced_policies: Mapping[str, str] = field(default_factory=dict)
     destinations: Mapping[tuple[str, str], Mapping[str, set[str]]] = field(default_factory=dict)

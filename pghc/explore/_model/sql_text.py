@@ -8,7 +8,7 @@ from functools import lru_cache
 from itertools import pairwise
 from typing import NamedTuple
 
-from pghc._sql.tokens import Kind, tokens
+from pghc._sql.tokens import TokenKind, tokens
 
 #: The SQL behind a name: that of a function, a view, or the parent of tables. `on_write` names that of a table.
 Definitions = Mapping[str, str]
@@ -57,7 +57,7 @@ class WrittenTable(NamedTuple):
         return {self.table} | names(definitions.get(self.table, ""), definitions)
 
 
-class _Term(NamedTuple):
+class _SqlTerm(NamedTuple):
     """A word or a name in lower case, a number or a symbol. A string is only its quote."""
 
     text: str
@@ -175,7 +175,7 @@ def deciding(statement: str) -> set[str]:
 
 def sets_role(statement: str) -> bool:
     """For example ``set local role clerk``, or ``select set_config('role', 'clerk', true)``."""
-    code = [token.content for token in tokens(statement) if token.kind is not Kind.COMMENT]
+    code = [token.content for token in tokens(statement) if token.kind is not TokenKind.COMMENT]
     if "role" not in code:
         return False
     before = code[: code.index("role")]
@@ -186,8 +186,8 @@ def parameters(statement: str) -> list[str]:
     """Its placeholders, such as ``$1``, ``:id``, ``%s`` and ``@id``. The last is valid SQL: an absolute value."""
     found: list[str] = []
     for token, following in pairwise(tokens(f"{statement}\n;")):
-        is_joined = following.kind is Kind.WORD and following.start == token.end
-        if token.kind is Kind.PARAMETER:
+        is_joined = following.kind is TokenKind.WORD and following.start == token.end
+        if token.kind is TokenKind.PARAMETER:
             found.append(token.text)
         elif token.text == "sqlc" and following.text == ".":
             found.append("sqlc.arg")
@@ -285,11 +285,11 @@ def _statements(text: str) -> frozenset[str]:
     found: set[str] = set()
     start, is_do, is_first = 0, False, True
     for token in tokens(text):
-        if token.kind is Kind.COMMENT:
+        if token.kind is TokenKind.COMMENT:
             continue
-        if is_first and token.kind is Kind.WORD and token.content == "do":
+        if is_first and token.kind is TokenKind.WORD and token.content == "do":
             is_do = True
-        elif token.kind in (Kind.STRING, Kind.BODY) and (is_do or _CODE_IN_A_STRING.match(token.content)):
+        elif token.kind in (TokenKind.STRING, TokenKind.BODY) and (is_do or _CODE_IN_A_STRING.match(token.content)):
             found |= _statements(token.content)
         elif token.text == ";":
             found.add(text[start : token.start])
@@ -300,13 +300,13 @@ def _statements(text: str) -> frozenset[str]:
 
 
 @lru_cache(maxsize=1024)
-def _terms(statement: str) -> tuple[_Term, ...]:
-    terms: list[_Term] = []
+def _terms(statement: str) -> tuple[_SqlTerm, ...]:
+    terms: list[_SqlTerm] = []
     for token in tokens(statement):
-        if token.kind in (Kind.STRING, Kind.BODY):
-            terms.append(_Term("'", is_word=False))
-        elif token.kind is not Kind.COMMENT:
-            terms.append(_Term(token.content.lower(), is_word=token.kind is not Kind.SYMBOL))
+        if token.kind in (TokenKind.STRING, TokenKind.BODY):
+            terms.append(_SqlTerm("'", is_word=False))
+        elif token.kind is not TokenKind.COMMENT:
+            terms.append(_SqlTerm(token.content.lower(), is_word=token.kind is not TokenKind.SYMBOL))
     return tuple(terms)
 
 

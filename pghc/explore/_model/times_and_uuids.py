@@ -40,7 +40,7 @@ class Uuid(NamedTuple):
         return uuid.UUID(self.text).version
 
 
-class Moment(NamedTuple):
+class ParsedTime(NamedTuple):
     """``tick``: the step of its last digit, in microseconds. A time without a zone counts as UTC."""
 
     text: str
@@ -48,7 +48,7 @@ class Moment(NamedTuple):
     tick: int
 
 
-Stamp = Uuid | Moment
+Stamp = Uuid | ParsedTime
 
 
 def stamps_in(value: Value) -> list[Stamp]:
@@ -95,11 +95,11 @@ def _stamp(match: re.Match[str]) -> Stamp:
     if match["uuid"]:
         return Uuid(text)
     if match["http"]:  # a web server renews its date only once per second
-        return Moment(text, _since_1970(parsedate_to_datetime(text)), 2 * SECOND)
+        return ParsedTime(text, _since_1970(parsedate_to_datetime(text)), 2 * SECOND)
     unit = MILLISECOND if match["milliseconds"] else SECOND
     digits = (match["fraction"] or match["decimals"] or "").rstrip("0")
     at = _since_1970(datetime.fromisoformat(text)) if match["iso"] else int(Decimal(text) * unit)
-    return Moment(text, at, SECOND if at % SECOND == 0 else max(1, unit // 10 ** len(digits)))
+    return ParsedTime(text, at, SECOND if at % SECOND == 0 else max(1, unit // 10 ** len(digits)))
 
 
 def _since_1970(time: datetime) -> int:

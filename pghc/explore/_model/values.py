@@ -64,7 +64,7 @@ class NewUuid(Fresh):
     """It may stand within a longer text."""
 
 
-class Token(Fresh):
+class RandomText(Fresh):
     """A long random text, such as a salt."""
 
 

@@ -62,7 +62,7 @@ class Sign(Enum):
     READS_AT_START = auto()
 
 
-class Work(NamedTuple):
+class OperationWrites(NamedTuple):
     """An operation's writes on the first rows as one client."""
 
     client: int
@@ -80,7 +80,7 @@ class Caveat(NamedTuple):
     answer: Answer = Answer()
     output: str = ""
     commits: int = 0
-    clients: tuple[Work, ...] = ()
+    clients: tuple[OperationWrites, ...] = ()
     #: The SQL that has caused it.
     statement: str = ""
     #: The tables in which it may hide a conflict, if they are fewer than those of its subject.

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 from psycopg.rows import namedtuple_row
 
 from pghc.explore._model import sql_text
-from pghc.explore._model.rows import Row
-from pghc.explore._model.schema import Position, Schema, Table
+from pghc.explore._model.rows import TableRow
+from pghc.explore._model.schema import Schema, SequencePosition, Table
 from pghc.explore._model.values import Column
 from pghc.plumbing.connections import BoundedConnection
 
@@ -128,7 +128,7 @@ class Attribute(NamedTuple):
     number: int
 
 
-class Key(NamedTuple):
+class UniqueKey(NamedTuple):
     """A unique index on plain columns. ``is_identity``: it is the replica identity, usually the primary key."""
 
     columns: Sequence[str]
@@ -158,7 +158,7 @@ class Relation(NamedTuple):
     quoted: str  # its name with its schema
     record: Sequence[str | None]  # the fields of its records, with None for a virtual column
     attributes: Mapping[str, Attribute]
-    keys: Sequence[Key]
+    keys: Sequence[UniqueKey]
     hooks: Sequence[Hook]
     size: int | None  # the number of its first rows, unless there are more than `MOST_ROWS`
     loosen: str  # DDL that lets any row in and out, and stops all triggers
@@ -169,10 +169,10 @@ class Relation(NamedTuple):
     is_referenced: bool
 
     @property
-    def identity(self) -> Key | None:
+    def identity(self) -> UniqueKey | None:
         return next((key for key in self.keys if key.is_identity), None)
 
-    def row(self, image: str) -> Row:
+    def row(self, image: str) -> TableRow:
         """The row in Postgres' text for a record of this table."""
         values: list[str | None] = []
         for text, name in zip(_FIELD.findall(image[1:-1] + ","), self.record, strict=True):
@@ -182,7 +182,7 @@ class Relation(NamedTuple):
                 values.append(re.sub(r'(["\\])\1', r"\1", text[1:-1]))
             else:
                 values.append(text or None)
-        return Row(self.table, tuple(values))
+        return TableRow(self.table, tuple(values))
 
 
 class Catalog:
@@ -200,7 +200,7 @@ class Catalog:
         self.strides: dict[str, int] = {}
         sequences = {}
         for oid, name, value, is_called, stride in admin.execute(_SEQUENCES):
-            sequences[name] = Position(name, value, is_called)
+            sequences[name] = SequencePosition(name, value, is_called)
             self.names[oid], self.strides[name] = name, stride
         self.schema = Schema(
             tables={name: relation.table for name, relation in self.by_name.items()},
@@ -265,7 +265,7 @@ def _relations(admin: BoundedConnection, tables: Sequence[Any]) -> Iterator[Rela
             quoted=facts.quoted,
             record=facts.columns,
             attributes={name: Attribute(*rest) for name, *rest in attributes[facts.id]},
-            keys=list(map(Key._make, keys[facts.id])),
+            keys=list(map(UniqueKey._make, keys[facts.id])),
             hooks=list(map(Hook._make, hooks[facts.id])),
             size=facts.size,
             loosen=facts.loosen,

@@ -19,7 +19,7 @@ from pghc.explore._model.rows import (
     net_in_order,
     tables_in,
 )
-from pghc.explore._model.schema import Position
+from pghc.explore._model.schema import SequencePosition
 from pghc.explore._postgres import row_sql
 from pghc.explore._postgres.catalog import Catalog
 from pghc.plumbing.connections import BoundedConnection
@@ -45,7 +45,7 @@ class Commit(NamedTuple):
     changes: list[Change]
 
 
-class Database:
+class ScratchDatabase:
     """A copy of the template. The time of each method grows only with what the transactions have used.
 
     ``state``: its rows after the last step. ``admin``: a connection of the superuser, whose writes are not replicated,
@@ -94,10 +94,12 @@ class Database:
         """Its present rows and sequences, from which another database can start."""
         return StartState(tuple(net_in_order(self._changes)), self.positions(self.drawn))
 
-    def positions(self, sequences: Collection[str]) -> tuple[Position, ...]:
-        return tuple(map(Position._make, self.admin.execute(_POSITIONS, [sorted(sequences)]))) if sequences else ()
+    def positions(self, sequences: Collection[str]) -> tuple[SequencePosition, ...]:
+        return (
+            tuple(map(SequencePosition._make, self.admin.execute(_POSITIONS, [sorted(sequences)]))) if sequences else ()
+        )
 
-    def set_positions(self, positions: Collection[Position]) -> None:
+    def set_positions(self, positions: Collection[SequencePosition]) -> None:
         if positions:
             self.admin.execute(_SET_POSITIONS, list(map(list, zip(*positions, strict=True))))
             self.drawn.update(position.sequence for position in positions)

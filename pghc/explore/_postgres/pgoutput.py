@@ -19,7 +19,7 @@ _MESSAGES = """
         %s, null, null, 'proto_version', '1', 'publication_names', 'explore', 'origin', 'none')"""
 
 
-class Write(NamedTuple):
+class RowChange(NamedTuple):
     """One changed row, or one truncated table.
 
     ``old`` finds the row of an update or a delete. It has the columns of the table's replica identity.
@@ -31,7 +31,7 @@ class Write(NamedTuple):
     new: Values
 
 
-class _Relation(NamedTuple):
+class _RelationMessage(NamedTuple):
     columns: list[str]
     identity: list[str]
 
@@ -45,22 +45,22 @@ class Decoder:
     def __init__(self, connection: BoundedConnection, slot: str) -> None:
         self._connection = connection
         self._slot = slot
-        self._relations: dict[int, _Relation] = {}
+        self._relations: dict[int, _RelationMessage] = {}
         self._reads = 0
         # Whatever the schema has set, another connection must read these texts as the same values
         connection.execute("set datestyle = iso; set intervalstyle = postgres; set extra_float_digits = 3")
         connection.execute("select pg_create_logical_replication_slot(%s, 'pgoutput', temporary => true)", [slot])
 
-    def commits(self) -> list[list[Write]]:
+    def commits(self) -> list[list[RowChange]]:
         """The writes of each transaction that has committed since the last call, in the order of the commits."""
         self._reads += 1
         if self._reads % READS_PER_SNAPSHOT == 0:
             self._connection.execute("select pg_log_standby_snapshot()")
         # A slot sees only flushed commits, and a client may have turned synchronous_commit off
         self._connection.execute("select pg_logical_emit_message(false, 'flush', '', flush => true)")
-        commits: list[list[Write]] = []
+        commits: list[list[RowChange]] = []
         for (data,) in self._connection.execute(_MESSAGES, [self._slot], binary=True):
-            message = _Message(data)
+            message = _FieldReader(data)
             kind = message.letter()
             if kind == "B":
                 commits.append([])
@@ -76,12 +76,12 @@ class Decoder:
         """Drop the slot now. Otherwise it ends a moment after its connection."""
         self._connection.execute("select pg_drop_replication_slot(%s)", [self._slot])
 
-    def _read_relation(self, message: _Message) -> None:
+    def _read_relation(self, message: _FieldReader) -> None:
         oid = message.number(4)
         message.name()  # the schema
         message.name()  # the table
         message.letter()  # the kind of replica identity
-        relation = self._relations[oid] = _Relation([], [])
+        relation = self._relations[oid] = _RelationMessage([], [])
         for _ in range(message.number(2)):
             is_identity, name = message.number(1), message.name()
             message.number(8)  # the type
@@ -89,26 +89,26 @@ class Decoder:
             if is_identity:
                 relation.identity.append(name)
 
-    def _write(self, kind: str, message: _Message) -> Write:
+    def _write(self, kind: str, message: _FieldReader) -> RowChange:
         oid = message.number(4)
         relation = self._relations[oid]
         rows: dict[str, Values] = {}
         while part := message.letter():
             rows["new" if part == "N" else "old"] = message.row(relation.columns)
         if kind == "I":
-            return Write("insert", oid, {}, rows["new"])
+            return RowChange("insert", oid, {}, rows["new"])
         before = rows.get("old") or rows["new"]  # the old key is sent only if it changes
         old = {name: before[name] for name in relation.identity}
-        return Write("update", oid, old, rows["new"]) if kind == "U" else Write("delete", oid, old, {})
+        return RowChange("update", oid, old, rows["new"]) if kind == "U" else RowChange("delete", oid, old, {})
 
 
-def _truncations(message: _Message) -> list[Write]:
+def _truncations(message: _FieldReader) -> list[RowChange]:
     count = message.number(4)
     message.number(1)  # CASCADE and RESTART IDENTITY
-    return [Write("truncate", message.number(4), {}, {}) for _ in range(count)]
+    return [RowChange("truncate", message.number(4), {}, {}) for _ in range(count)]
 
 
-class _Message:
+class _FieldReader:
     """Reads the fields of one message in turn."""
 
     def __init__(self, data: bytes) -> None:

@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from pghc.explore._model.rows import Change, tables_in
 from pghc.explore._model.values import Value
-from pghc.explore._postgres.catalog import Catalog, Hook, Key, Relation
-from pghc.explore._postgres.pgoutput import Write
+from pghc.explore._postgres.catalog import Catalog, Hook, Relation, UniqueKey
+from pghc.explore._postgres.pgoutput import RowChange
 from pghc.plumbing.connections import BoundedConnection
 
 _APPLY_ALL = """
@@ -46,7 +46,7 @@ def put(admin: BoundedConnection, catalog: Catalog, changes: Sequence[Change]) -
             admin.execute(_APPLY_ALL, [json.dumps(statements)])
 
 
-def repeat(admin: BoundedConnection, catalog: Catalog, writes: Sequence[Write]) -> None:
+def repeat(admin: BoundedConnection, catalog: Catalog, writes: Sequence[RowChange]) -> None:
     """Make these writes in their order, so that replication sends what it would have sent for them."""
     writes = [write for write in writes if write.relation in catalog.relations]
     with _loosened(admin, [catalog.relations[oid] for oid in {write.relation for write in writes}]):
@@ -58,7 +58,7 @@ def repeat(admin: BoundedConnection, catalog: Catalog, writes: Sequence[Write]) 
                 _repetition(catalog.relations[write.relation], write).run(admin)
 
 
-def select(relation: Relation, key: Key, row: Mapping[str, Value]) -> Sql:
+def select(relation: Relation, key: UniqueKey, row: Mapping[str, Value]) -> Sql:
     """Finds the rows that have the same key as ``row``."""
     conditions = [key.condition] if key.condition else []
     for (column, parameter), operator in zip(_parameters(relation, key.columns).items(), key.operators, strict=True):
@@ -111,7 +111,7 @@ def enable(relation: Relation, hook: Hook) -> Sql:
     return Sql(f"alter table only {relation.quoted} enable {hook.enabled} {hook.kind} {hook.quoted}")
 
 
-def _repetition(relation: Relation, write: Write) -> Sql:
+def _repetition(relation: Relation, write: RowChange) -> Sql:
     if write.kind == "insert":
         return insert(relation, write.new)
     if write.kind == "delete":

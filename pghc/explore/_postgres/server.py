@@ -57,7 +57,7 @@ SETTINGS = {
 
 
 @dataclass(frozen=True)
-class Server:
+class ScratchServer:
     """It listens on a socket in ``folder``, which other users cannot enter. Every connection needs a password."""
 
     folder: Path
@@ -76,7 +76,7 @@ class Server:
 
 
 @contextmanager
-def started(progress: Progress, *, on_loopback: bool = False) -> Iterator[Server]:
+def started(progress: Progress, *, on_loopback: bool = False) -> Iterator[ScratchServer]:
     """A new server, which accepts connections. Fetches Postgres if this machine has none. Raises `ClusterError`."""
     programs, uid = server_programs.find_postgres(progress)
     nss_wrapper = nameless_user.find_nss_wrapper(uid, progress)
@@ -84,7 +84,7 @@ def started(progress: Progress, *, on_loopback: bool = False) -> Iterator[Server
     with ExitStack() as stack:
         try:
             port = free_port() if on_loopback else 5432
-            server = Server(stack.enter_context(_folder(uid)), programs, secrets.token_urlsafe(), port)
+            server = ScratchServer(stack.enter_context(_folder(uid)), programs, secrets.token_urlsafe(), port)
             _initdb(stack, server, uid, nss_wrapper)
             options = SETTINGS | {"unix_socket_directories": f'"{server.folder}"', "port": port}
             options["listen_addresses"] = LOOPBACK if on_loopback else ""
@@ -120,7 +120,7 @@ def _folder(uid: int | None) -> Iterator[Path]:
         yield folder
 
 
-def _initdb(stack: ExitStack, server: Server, uid: int | None, nss_wrapper: Path | None) -> None:
+def _initdb(stack: ExitStack, server: ScratchServer, uid: int | None, nss_wrapper: Path | None) -> None:
     password = server.folder / "password"
     password.write_text(server.password)
     password.chmod(0o644)
@@ -137,7 +137,7 @@ def _initdb(stack: ExitStack, server: Server, uid: int | None, nss_wrapper: Path
 
 @contextmanager
 def _process(
-    server: Server, uid: int | None, program: str, arguments: Sequence[str], variables: Mapping[str, str]
+    server: ScratchServer, uid: int | None, program: str, arguments: Sequence[str], variables: Mapping[str, str]
 ) -> Iterator[subprocess.Popen[bytes]]:
     argv: list[str | Path] = [server.programs / program, "-D", server.folder / "data", *arguments]
     command = processes.Command(argv, server.folder, {"PATH": os.defpath, "LC_ALL": "C", **variables}, uid)
@@ -151,7 +151,7 @@ def _process(
             process.wait(10)
 
 
-def _wait_until_ready(server: Server, postgres: subprocess.Popen[bytes]) -> None:
+def _wait_until_ready(server: ScratchServer, postgres: subprocess.Popen[bytes]) -> None:
     deadline = time.monotonic() + PATIENCE_SECONDS
     status = server.folder / "data/postmaster.pid"
     while not (status.exists() and b"\nready" in status.read_bytes()):  # as pg_ctl does it
@@ -160,7 +160,7 @@ def _wait_until_ready(server: Server, postgres: subprocess.Popen[bytes]) -> None
         time.sleep(0.01)
 
 
-def _end_of_log(server: Server) -> str:
+def _end_of_log(server: ScratchServer) -> str:
     return " ".join(server.log.read_text(errors="replace").strip().splitlines()[-3:]) or "it gave no answer"
 
 

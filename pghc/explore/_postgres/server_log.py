@@ -12,7 +12,7 @@ LINE_PREFIX = "[%b] "
 _MESSAGE = re.compile(r"^\[(.*?)\] ([A-Z]+):  (.*(?:\n\t.*)*)(?:\n\[\1\] DETAIL:  (.*(?:\n\t.*)*))?", re.MULTILINE)
 
 
-class Message(NamedTuple):
+class LogMessage(NamedTuple):
     """``process``: its kind, such as "client backend"."""
 
     process: str
@@ -28,13 +28,15 @@ class ServerLog:
         self._path = path
         self._start = path.stat().st_size
 
-    def messages(self) -> list[Message]:
+    def messages(self) -> list[LogMessage]:
         with self._path.open("rb") as file:
             file.seek(self._start)
             found = _MESSAGE.findall(file.read().decode(errors="replace"))
-        return [Message(process, level, text.replace("\n\t", "\n"), detail) for process, level, text, detail in found]
+        return [
+            LogMessage(process, level, text.replace("\n\t", "\n"), detail) for process, level, text, detail in found
+        ]
 
-    def take(self) -> list[Message]:
+    def take(self) -> list[LogMessage]:
         """The messages so far. The next call begins after them."""
         end = self._path.stat().st_size
         messages = self.messages()

@@ -18,7 +18,7 @@ from pghc._sql import loader, scripts
 from pghc.errors import ClusterError
 from pghc.explore._postgres import server
 from pghc.explore._postgres.catalog import Catalog
-from pghc.explore._postgres.server import NAME, PATIENCE_SECONDS, Server
+from pghc.explore._postgres.server import NAME, PATIENCE_SECONDS, ScratchServer
 from pghc.plumbing.connections import BoundedConnection, one_line
 
 #: The role of the user's SQL.
@@ -54,7 +54,7 @@ class Scratch:
     ``settings``: those of the schema's ``alter database ... set``, by name. A copy of a database lacks them.
     """
 
-    def __init__(self, server: Server, timeout: float) -> None:
+    def __init__(self, server: ScratchServer, timeout: float) -> None:
         self.server = server
         self.timeout = timeout
         self.password = secrets.token_urlsafe()

@@ -6,11 +6,11 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from pghc.explore._model.history import Loss, Refusal
-from pghc.explore._model.products import Rules
-from pghc.explore._model.rows import Change, Row
+from pghc.explore._model.products import ProductRules
+from pghc.explore._model.rows import Change, TableRow
 from pghc.explore._postgres import row_sql
-from pghc.explore._postgres.catalog import Catalog, Key, Relation
-from pghc.explore._postgres.pgoutput import Values, Write
+from pghc.explore._postgres.catalog import Catalog, Relation, UniqueKey
+from pghc.explore._postgres.pgoutput import RowChange, Values
 from pghc.plumbing.connections import BoundedConnection
 
 
@@ -20,7 +20,7 @@ class Arriving(NamedTuple):
     ``seen``: the transactions that its home had then, and itself. ``newer``: all later commits.
     """
 
-    writes: Sequence[Write]
+    writes: Sequence[RowChange]
     changes: Sequence[Change]
     seen: Collection[int]
     newer: Collection[int]
@@ -31,7 +31,7 @@ class Local(NamedTuple):
 
     place: str
     writer: int | None
-    row: Row
+    row: TableRow
 
 
 class Fails(Exception):
@@ -42,17 +42,17 @@ class Fails(Exception):
         self.refusal = refusal
 
 
-class Arrival:
+class ArrivingTransaction:
     """One transaction in one region. ``losses`` grows with each write."""
 
-    def __init__(self, admin: BoundedConnection, catalog: Catalog, rules: Rules, arriving: Arriving) -> None:
+    def __init__(self, admin: BoundedConnection, catalog: Catalog, rules: ProductRules, arriving: Arriving) -> None:
         self.losses: list[Loss] = []
         self._admin = admin
         self._catalog = catalog
         self._rules = rules
         self._arriving = arriving
 
-    def apply(self, write: Write) -> None:
+    def apply(self, write: RowChange) -> None:
         """Raises `Fails`, or Postgres' error for a constraint or a trigger."""
         relation = self._catalog.relations[write.relation]
         if write.kind == "insert":
@@ -66,7 +66,7 @@ class Arrival:
 
     # The rules
 
-    def _insert(self, relation: Relation, write: Write) -> None:
+    def _insert(self, relation: Relation, write: RowChange) -> None:
         for key in self._searched_keys(relation):
             if found := self._find(relation, key, write.new):
                 self._keep_the_newer(relation, write, found[0])
@@ -74,7 +74,7 @@ class Arrival:
         row_sql.insert(relation, write.new).run(self._admin)
         self._check_deferrable_keys(relation, write)
 
-    def _update(self, relation: Relation, write: Write) -> None:
+    def _update(self, relation: Relation, write: RowChange) -> None:
         if found := self._find(relation, relation.identity, write.old):
             self._keep_the_newer(relation, write, found[0])
         elif self._rules.update_of_missing_row == "fails":
@@ -82,20 +82,20 @@ class Arrival:
         else:
             self.losses.append(Loss("missing", self.row(write), write.kind))
 
-    def _delete(self, relation: Relation, write: Write) -> None:
+    def _delete(self, relation: Relation, write: RowChange) -> None:
         if found := self._find(relation, relation.identity, write.old):
             self._note_overwritten(write, found[0])
             row_sql.delete(relation, row_sql.at(found[0].place)).run(self._admin)
         else:
             self.losses.append(Loss("missing", self.row(write), write.kind))
 
-    def _truncate(self, relation: Relation, write: Write) -> None:
+    def _truncate(self, relation: Relation, write: RowChange) -> None:
         if self._rules.sends_truncate:
             row_sql.truncate([relation]).run(self._admin)
         else:
             self.losses.append(Loss("truncate", self.row(write), write.kind))
 
-    def _keep_the_newer(self, relation: Relation, write: Write, local: Local) -> None:
+    def _keep_the_newer(self, relation: Relation, write: RowChange, local: Local) -> None:
         if local.writer in self._arriving.newer:
             self.losses.append(Loss("older", self.row(write), write.kind, local.writer))
             return
@@ -103,7 +103,7 @@ class Arrival:
         row_sql.update(relation, row_sql.at(local.place), write.new).run(self._admin)
         self._check_deferrable_keys(relation, write)
 
-    def _searched_keys(self, relation: Relation) -> list[Key]:
+    def _searched_keys(self, relation: Relation) -> list[UniqueKey]:
         keys = [key for key in relation.keys if self._rules.searches_partial_keys or not key.condition]
         if self._rules.insert_searches == "the primary key":
             return [key for key in keys if key.is_identity]
@@ -111,7 +111,7 @@ class Arrival:
             return sorted(keys, key=lambda key: not key.is_identity)
         return keys
 
-    def _check_deferrable_keys(self, relation: Relation, write: Write) -> None:
+    def _check_deferrable_keys(self, relation: Relation, write: RowChange) -> None:
         """Postgres checks these with a trigger, which does not fire in a replica."""
         if self._rules.duplicate_in_deferrable_key == "fails":
             for key in relation.keys:
@@ -121,24 +121,24 @@ class Arrival:
 
     # What is lost
 
-    def _note_overwritten(self, write: Write, local: Local) -> None:
+    def _note_overwritten(self, write: RowChange, local: Local) -> None:
         """An update or a delete is meant to replace the version that it has seen. An insert expects no row at all."""
         is_unseen = local.writer is not None and local.writer not in self._arriving.seen
         if is_unseen or write.kind == "insert":
             self.losses.append(Loss("overwritten", local.row, write.kind, local.writer))
 
-    def row(self, write: Write) -> Row:
+    def row(self, write: RowChange) -> TableRow:
         """The whole row that a write has added or deleted in its home. pgoutput may send only a part of it."""
         table = self._catalog.relations[write.relation].table
         sent, sign = (write.old, -1) if write.kind in ("delete", "truncate") else (write.new, 1)
         for row, count in self._arriving.changes:
             if row.table == table and count == sign and sent.items() <= row.cells.items():
                 return row
-        return Row(table, tuple(sent.get(column) for column in table.columns))
+        return TableRow(table, tuple(sent.get(column) for column in table.columns))
 
     # The region
 
-    def _find(self, relation: Relation, key: Key | None, values: Values) -> list[Local]:
+    def _find(self, relation: Relation, key: UniqueKey | None, values: Values) -> list[Local]:
         if key is None or not values.keys() >= set(key.columns):  # see `emulation_gaps`
             return []
         query = row_sql.select(relation, key, values)

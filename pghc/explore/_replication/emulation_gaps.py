@@ -16,7 +16,7 @@ from pghc.explore._replication.conflict_resolution import Fails
 _EXPECTED = (Fails, psycopg.IntegrityError, psycopg.errors.RaiseException)
 
 
-class Seen(NamedTuple):
+class ArrivedWrites(NamedTuple):
     """The writes of one arrival to one table, and their outcome.
 
     ``kinds``: of its writes. ``has_other_rows``: it has left a row that the transaction's home never had.
@@ -29,7 +29,7 @@ class Seen(NamedTuple):
     has_other_rows: bool
 
 
-def reasons(product: Product, seen: Seen) -> Iterator[str]:
+def reasons(product: Product, seen: ArrivedWrites) -> Iterator[str]:
     """Each reason is a clause that can follow "because"."""
     yield from _of_all_products(product, seen)
     for gap in product.gaps:
@@ -37,7 +37,7 @@ def reasons(product: Product, seen: Seen) -> Iterator[str]:
             yield gap.value.format(product=product.title, table=seen.target.table.name)
 
 
-def _of_all_products(product: Product, seen: Seen) -> Iterator[str]:
+def _of_all_products(product: Product, seen: ArrivedWrites) -> Iterator[str]:
     title, name, target = product.title, seen.target.table.name, seen.target
     if seen.error and not isinstance(seen.error, _EXPECTED):
         yield f"the emulation of {title} could not write to {name}: {str(seen.error).splitlines()[0]}"
@@ -53,7 +53,7 @@ def _of_all_products(product: Product, seen: Seen) -> Iterator[str]:
         yield f"{title} may stop at the deferrable exclusion constraint of {name}"
 
 
-def _is_met(gap: Gap, seen: Seen) -> bool:
+def _is_met(gap: Gap, seen: ArrivedWrites) -> bool:
     match gap:
         case Gap.BEFORE_TRIGGER:
             has_conflict = any(loss.kind == "older" or loss.write == "insert" for loss in seen.losses)

@@ -19,12 +19,12 @@ from pghc.explore._model.rows import Change
 from pghc.explore._model.schedule import Schedule, Step
 from pghc.explore._postgres import row_sql
 from pghc.explore._postgres.catalog import Catalog, Hook, Relation
-from pghc.explore._postgres.database import Database
-from pghc.explore._postgres.pgoutput import Decoder, Write
+from pghc.explore._postgres.database import ScratchDatabase
+from pghc.explore._postgres.pgoutput import Decoder, RowChange
 from pghc.explore._postgres.row_sql import Sql
 from pghc.explore._postgres.template import Scratch
 from pghc.explore._replication import emulation_gaps
-from pghc.explore._replication.conflict_resolution import Arrival, Arriving, Fails
+from pghc.explore._replication.conflict_resolution import Arriving, ArrivingTransaction, Fails
 from pghc.explore._replication.links import Delivery
 from pghc.plumbing.connections import BoundedConnection
 
@@ -33,7 +33,9 @@ _OF_THE_SERVER = ("08", "53", "57", "58", "XX")
 
 
 @contextmanager
-def linked(scratch: Scratch, catalog: Catalog, regions: Sequence[Database], product: Product) -> Iterator[Emulation]:
+def linked(
+    scratch: Scratch, catalog: Catalog, regions: Sequence[ScratchDatabase], product: Product
+) -> Iterator[Emulation]:
     """Links that act like the product. After an error, their slots end with their connections."""
     with ExitStack() as connections:
         decoders = []
@@ -46,8 +48,8 @@ def linked(scratch: Scratch, catalog: Catalog, regions: Sequence[Database], prod
             decoder.close()
 
 
-class _Failure(NamedTuple):
-    write: Write
+class _FailedWrite(NamedTuple):
+    write: RowChange
     error: Fails | psycopg.Error
 
     def refusal(self, table: str) -> Refusal:
@@ -66,13 +68,13 @@ class Emulation:
     depends_on_clock = True
 
     def __init__(
-        self, catalog: Catalog, regions: Sequence[Database], decoders: Sequence[Decoder], product: Product
+        self, catalog: Catalog, regions: Sequence[ScratchDatabase], decoders: Sequence[Decoder], product: Product
     ) -> None:
         self._catalog = catalog
         self._regions = regions
         self._decoders = decoders
         self._product = product
-        self._sent: dict[int, list[Write]] = {}
+        self._sent: dict[int, list[RowChange]] = {}
 
     def prepare(self, transactions: int) -> None:
         self._sent.clear()
@@ -92,7 +94,7 @@ class Emulation:
             seen={number, *schedule.seen_by(number)},
             newer=commits[commits.index(number) + 1 :],
         )
-        arrival = Arrival(database.admin, self._catalog, self._product.rules, arriving)
+        arrival = ArrivingTransaction(database.admin, self._catalog, self._product.rules, arriving)
         failure = self._commit(database, number, arrival)
         changes = database.read_changes("a replicated transaction")
         unmatched = next(self._gaps(arriving, arrival.losses, failure, changes), "")
@@ -107,7 +109,7 @@ class Emulation:
     def drain(self, schedule: Schedule, blocked: Step, under_way: Sequence[Step]) -> None:
         """Nothing waits in the server."""
 
-    def _commit(self, database: Database, number: int, arrival: Arrival) -> _Failure | None:
+    def _commit(self, database: ScratchDatabase, number: int, arrival: ArrivingTransaction) -> _FailedWrite | None:
         """Apply all writes of a transaction, or none of them."""
         writes = self._sent[number]
         write = writes[0]
@@ -118,15 +120,15 @@ class Emulation:
                     for write in writes:
                         arrival.apply(write)
         except Fails as error:
-            return _Failure(write, error)
+            return _FailedWrite(write, error)
         except psycopg.Error as error:
             if not error.sqlstate or error.sqlstate.startswith(_OF_THE_SERVER):
                 raise
-            return _Failure(write, error)
+            return _FailedWrite(write, error)
         return None
 
     @contextmanager
-    def _only_the_products_triggers(self, admin: BoundedConnection, writes: Sequence[Write]) -> Iterator[None]:
+    def _only_the_products_triggers(self, admin: BoundedConnection, writes: Sequence[RowChange]) -> Iterator[None]:
         """SQL would also fire rules, and triggers per statement or per column. A rollback enables them again."""
         hooks: list[tuple[Relation, Hook]] = []
         for oid in {write.relation for write in writes}:
@@ -143,7 +145,7 @@ class Emulation:
             row_sql.enable(target, hook).run(admin)
 
     def _gaps(
-        self, arriving: Arriving, losses: Sequence[Loss], failure: _Failure | None, changes: Sequence[Change]
+        self, arriving: Arriving, losses: Sequence[Loss], failure: _FailedWrite | None, changes: Sequence[Change]
     ) -> Iterator[str]:
         kinds: dict[int, set[str]] = {}
         for write in arriving.writes:
@@ -152,7 +154,7 @@ class Emulation:
         with_other_rows = {row.table.name for row, count in changes if count > 0 and (row, count) not in at_home}
         for relation in kinds:
             name = self._catalog.names[relation]
-            seen = emulation_gaps.Seen(
+            seen = emulation_gaps.ArrivedWrites(
                 self._catalog.relations[relation],
                 kinds[relation],
                 losses=[loss for loss in losses if loss.row.table.name == name],

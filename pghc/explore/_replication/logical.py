@@ -15,8 +15,8 @@ from psycopg.conninfo import make_conninfo
 from pghc.errors import ClusterError
 from pghc.explore._model.history import Effect, Refusal
 from pghc.explore._model.schedule import REGIONS, Schedule, Step
-from pghc.explore._postgres.database import Database
-from pghc.explore._postgres.server import NAME, PATIENCE_SECONDS, Server
+from pghc.explore._postgres.database import ScratchDatabase
+from pghc.explore._postgres.server import NAME, PATIENCE_SECONDS, ScratchServer
 from pghc.explore._postgres.server_log import ServerLog
 from pghc.explore._replication.links import Delivery
 
@@ -31,7 +31,7 @@ _KEY = re.compile(r"Key (\(.*?\)=\(.*?\))(?=; | conflicts)")
 
 
 @contextmanager
-def linked(server: Server, regions: Sequence[Database]) -> Iterator[Subscriptions]:
+def linked(server: ScratchServer, regions: Sequence[ScratchDatabase]) -> Iterator[Subscriptions]:
     """Subscribe each region to the others. After an error, the subscriptions end with the server."""
     for source, target in _LINKS:
         slot = "select pg_create_logical_replication_slot(%s, 'pgoutput')"
@@ -50,7 +50,7 @@ class Subscriptions:
 
     depends_on_clock = False
 
-    def __init__(self, server: Server, regions: Sequence[Database]) -> None:
+    def __init__(self, server: ScratchServer, regions: Sequence[ScratchDatabase]) -> None:
         self._server = server
         self._log = ServerLog(server.log)
         self._regions = regions
@@ -98,7 +98,7 @@ class Subscriptions:
         return Refusal("policy" if "row-level security" in text else "constraint", table, text)
 
 
-def _skip_all(database: Database, link: str) -> None:
+def _skip_all(database: ScratchDatabase, link: str) -> None:
     """Restart a link that an error has disabled, without the transactions that wait on it."""
     advance = """select pg_replication_origin_advance('pg_' || oid, pg_current_wal_lsn()) from pg_subscription
                  where subname = %s and not subenabled"""

@@ -16,14 +16,14 @@ from pghc.explore._executors.application.workbench import ApplicationExecutor, W
 from pghc.explore._executors.contract import Executor, now
 from pghc.explore._executors.sql import OWNERS_SETTINGS, SqlExecutor
 from pghc.explore._model.evidence import Ranges
-from pghc.explore._model.history import Effect, Loss, Run
+from pghc.explore._model.history import Effect, Loss, PlayedRun
 from pghc.explore._model.products import POSTGRES, PRODUCTS
 from pghc.explore._model.rows import StartState, State
 from pghc.explore._model.schedule import REGIONS, Schedule, Step, serial
 from pghc.explore._model.times_and_uuids import MILLISECOND, SECOND
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._postgres.catalog import Catalog
-from pghc.explore._postgres.database import ALWAYS_IN_ORDER, RUNS_PER_VACUUM, Database
+from pghc.explore._postgres.database import ALWAYS_IN_ORDER, RUNS_PER_VACUUM, ScratchDatabase
 from pghc.explore._postgres.server_log import ServerLog
 from pghc.explore._postgres.template import Scratch
 from pghc.explore._replication import last_writer_wins, logical
@@ -40,7 +40,7 @@ class Site:
         self, name: str, scratch: Scratch, catalog: Catalog, workbench: Workbench | None, stack: ExitStack
     ) -> None:
         scratch.copy(name, OWNERS_SETTINGS)
-        self.database = Database(name, stack.enter_context(closing(scratch.connect(name))), catalog)
+        self.database = ScratchDatabase(name, stack.enter_context(closing(scratch.connect(name))), catalog)
         direct = SqlExecutor(self.database, scratch.connect_as_owner(name), catalog, scratch.timeout)
         self.executors: list[Executor] = [stack.enter_context(closing(direct))]
         if workbench:
@@ -68,7 +68,9 @@ def new_sites(
 
 
 @contextmanager
-def connected(scratch: Scratch, catalog: Catalog, sites: Sequence[Site], replication: str) -> Iterator[Regions]:
+def connected(
+    scratch: Scratch, catalog: Catalog, sites: Sequence[Site], replication: str
+) -> Iterator[ReplicatedRegions]:
     """The regions replicate to each other until the block ends. Raises `ClusterError`."""
     databases = [site.database for site in sites[1:]]
     linked: AbstractContextManager[Links]
@@ -77,10 +79,10 @@ def connected(scratch: Scratch, catalog: Catalog, sites: Sequence[Site], replica
     else:
         linked = last_writer_wins.linked(scratch, catalog, databases, PRODUCTS[replication])
     with linked as links:
-        yield Regions(scratch.server.log, catalog, sites, replication, links)
+        yield ReplicatedRegions(scratch.server.log, catalog, sites, replication, links)
 
 
-class Regions:
+class ReplicatedRegions:
     def __init__(self, log: Path, catalog: Catalog, sites: Sequence[Site], replication: str, links: Links) -> None:
         self.catalog = catalog
         self.replication = replication
@@ -97,8 +99,8 @@ class Regions:
         schedule: Schedule,
         ranges: Ranges,
         gap: int = GAP,
-        like: Run | None = None,
-    ) -> Run:
+        like: PlayedRun | None = None,
+    ) -> PlayedRun:
         """Run a schedule from a start state. Raises `BadInput`.
 
         ``gap``: microseconds between two transactions. ``like``: a run in which each operation has seen the same rows.
@@ -131,13 +133,13 @@ class Regions:
                 if delivery.refusal:
                     under_way = [later for later in steps[index + 1 :] if later.transaction in effects]
                     self._links.drain(schedule, step, under_way)
-                    return Run(
+                    return PlayedRun(
                         schedule, effects, states, step, delivery.refusal, losses, unmatched, is_replay=bool(like)
                     )
                 if delivery.losses:
                     losses[step] = delivery.losses
             states[step] = site.database.state
-        return Run(schedule, effects, states, losses=losses, unmatched=unmatched, is_replay=bool(like))
+        return PlayedRun(schedule, effects, states, losses=losses, unmatched=unmatched, is_replay=bool(like))
 
     def step(self, start: StartState, transaction: Transaction) -> tuple[Effect, StartState]:
         """Run one transaction on one database. Also returns the state that it leaves."""
@@ -165,7 +167,7 @@ class Regions:
                 kept = executor.database.kept_in_order
                 executor.database.kept_in_order = kept | tables if is_kept else kept - tables
 
-    def _run(self, site: Site, number: int, transaction: Transaction, like: Run | None) -> Effect:
+    def _run(self, site: Site, number: int, transaction: Transaction, like: PlayedRun | None) -> Effect:
         executor, log = site.executor_of(transaction), ServerLog(self._log)
         if like and isinstance(executor, ApplicationExecutor):
             return executor.commit(number, transaction, like.effects[number])

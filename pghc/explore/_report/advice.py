@@ -10,8 +10,8 @@ from pghc.explore._analysis.causes import RootCause
 from pghc.explore._analysis.plan import least_order
 from pghc.explore._checker.group_result import GroupResult
 from pghc.explore._checker.normalization import SHORTEST_RANDOM
-from pghc.explore._checker.outcome import Outcome, Witness
-from pghc.explore._model.anomaly import Anomaly, Finding, Kind, Variant
+from pghc.explore._checker.outcome import GroupOutcome, Witness
+from pghc.explore._model.anomaly import AnomalyKind, Finding, RunAnomaly, Variant
 from pghc.explore._model.products import POSTGRES, title_of
 from pghc.explore._model.values import Column
 from pghc.explore._report import values
@@ -34,7 +34,7 @@ class Advice(NamedTuple):
 
 def for_cause(cause: RootCause) -> tuple[str, str]:
     """Its reason and its cure."""
-    is_collision = cause.kind is Kind.SEQUENCE
+    is_collision = cause.kind is AnomalyKind.SEQUENCE
     why, change = _for_sequences(cause.subjects) if is_collision else _for_anomaly(cause.anomaly, cause.told_with)
     if cause.anomaly.variant is Variant.COUNTER and cause.findings["causal"] == "unserial" != cause.findings["plain"]:
         why += " Two changes at the same time also give a lost update."
@@ -74,7 +74,7 @@ def ignore_line(columns: Iterable[Column]) -> str:
     return setting("ignore", [str(column).replace('"', "") for column in columns])  # it needs no quotes of SQL
 
 
-def _cures(outcome: Outcome, witnesses: Sequence[Witness], causal: Finding) -> Iterator[str]:
+def _cures(outcome: GroupOutcome, witnesses: Sequence[Witness], causal: Finding) -> Iterator[str]:
     """First the least order that makes the group safe, then the changes of the design."""
     if names := least_order(outcome):
         if causal == "safe":
@@ -84,11 +84,11 @@ def _cures(outcome: Outcome, witnesses: Sequence[Witness], causal: Finding) -> I
             yield f"{run}, and mark {'it' if len(names) == 1 else 'them'} with `-- ordered`."
         else:
             yield f"{run} or in one region, and say so with `{setting('ordered', names)}`."
-    anomalies: dict[Hashable, Anomaly] = {}
+    anomalies: dict[Hashable, RunAnomaly] = {}
     alone = {anomaly.topic for anomaly, _, _ in witnesses if anomaly.variant is Variant.ALONE}
     for anomaly, _, _ in witnesses:  # each of two updates undoes the other, and one sentence says both
         if anomaly.variant is Variant.ALONE or anomaly.topic not in alone:
-            anomalies.setdefault(anomaly.tables if anomaly.kind is Kind.UNDONE else anomaly, anomaly)
+            anomalies.setdefault(anomaly.tables if anomaly.kind is AnomalyKind.UNDONE else anomaly, anomaly)
     for anomaly in anomalies.values():
         why, change = _for_anomaly(anomaly, outcome.trial.replication)
         if change or not names:
@@ -102,7 +102,7 @@ def _for_sequences(names: Iterable[str | Column]) -> Advice:
     )
 
 
-def _for_anomaly(anomaly: Anomaly, replication: str) -> Advice:
+def _for_anomaly(anomaly: RunAnomaly, replication: str) -> Advice:
     if isinstance(anomaly.subject, Column):
         return _for_column(anomaly, anomaly.subject, replication)
     templates = _ADVICE.get((anomaly.kind, anomaly.variant)) or _ADVICE[anomaly.kind, Variant.PLAIN]
@@ -119,10 +119,10 @@ def _for_anomaly(anomaly: Anomaly, replication: str) -> Advice:
     return Advice(*(template.format(**facts) for template in templates))
 
 
-def _for_column(anomaly: Anomaly, column: Column, replication: str) -> Advice:
+def _for_column(anomaly: RunAnomaly, column: Column, replication: str) -> Advice:
     if anomaly.variant is Variant.INDIRECT:
         return Advice(f"What an operation does with {column} depends on which writes its region has seen.")
-    if anomaly.kind is Kind.UNDONE:
+    if anomaly.kind is AnomalyKind.UNDONE:
         return _for_undone(column, list(map(str, anomaly.related)), replication)
     if anomaly.variant is Variant.COUNTER:
         return Advice(
@@ -161,66 +161,68 @@ _ALONE = Advice(
 )
 #: A variant that is missing here gets the plain advice of its kind.
 _ADVICE = {
-    (Kind.KEY, Variant.PLAIN): Advice(
+    (AnomalyKind.KEY, Variant.PLAIN): Advice(
         "Each region checks a unique key only against its own rows, and so does ON CONFLICT.", _USE_A_UUID
     ),
-    (Kind.KEY, Variant.REPLACED): Advice(
+    (AnomalyKind.KEY, Variant.REPLACED): Advice(
         "If two rows of {table} have the same unique key, {product} silently keeps only the later row.", _USE_A_UUID
     ),
-    (Kind.ROW, Variant.PLAIN): Advice(
+    (AnomalyKind.ROW, Variant.PLAIN): Advice(
         "The regions insert, update or delete a row of {table} in different orders. {product} skips a write that "
         "finds no row."
     ),
-    (Kind.ROW, Variant.TRUNCATE): Advice("{product} does not replicate TRUNCATE.", "Use DELETE on {table}."),
-    (Kind.ROW, Variant.DISCARDED): Advice(
+    (AnomalyKind.ROW, Variant.TRUNCATE): Advice("{product} does not replicate TRUNCATE.", "Use DELETE on {table}."),
+    (AnomalyKind.ROW, Variant.DISCARDED): Advice(
         "If an update finds no row of {table}, {product} discards its whole transaction."
     ),
-    (Kind.UNLOGGED, Variant.PLAIN): Advice(
+    (AnomalyKind.UNLOGGED, Variant.PLAIN): Advice(
         "{table} is unlogged, so Postgres does not replicate it.", "Make it a plain table."
     ),
-    (Kind.FOREIGN_KEY, Variant.PLAIN): Advice(
+    (AnomalyKind.FOREIGN_KEY, Variant.PLAIN): Advice(
         "Postgres does not check foreign keys in replicated rows.",
         "Mark the rows of {related} as deleted and keep them.",
     ),
-    (Kind.CONSTRAINT, Variant.PLAIN): Advice(
+    (AnomalyKind.CONSTRAINT, Variant.PLAIN): Advice(
         "A row of {table} is valid in its own region, but a constraint or a trigger refuses it elsewhere."
     ),
-    (Kind.CONSTRAINT, Variant.POLICY): Advice(
+    (AnomalyKind.CONSTRAINT, Variant.POLICY): Advice(
         "Postgres applies a replicated row as the owner of {table}, and refuses that under forced row-level security.",
         "Drop FORCE, or create the subscriptions as a superuser with `run_as_owner = true`, which was not tested.",
     ),
-    (Kind.STALE_READ, Variant.PLAIN): Advice(
+    (AnomalyKind.STALE_READ, Variant.PLAIN): Advice(
         "An operation reads {table}, and acts before another region's write of it has arrived."
     ),
-    (Kind.READER, Variant.PLAIN): Advice("A region can apply a write before the write of {table} on which it depends."),
-    (Kind.READER, Variant.CONCURRENT): Advice(
+    (AnomalyKind.READER, Variant.PLAIN): Advice(
+        "A region can apply a write before the write of {table} on which it depends."
+    ),
+    (AnomalyKind.READER, Variant.CONCURRENT): Advice(
         "An operation reads {table}, and acts before another region's write of it has arrived. So it counts as the "
         "earlier one, although a reader has already seen that write."
     ),
-    (Kind.PAIR, Variant.PLAIN): Advice("The report cannot tell which column or table causes this."),
-    (Kind.EMULATION, Variant.PLAIN): Advice(
+    (AnomalyKind.PAIR, Variant.PLAIN): Advice("The report cannot tell which column or table causes this."),
+    (AnomalyKind.EMULATION, Variant.PLAIN): Advice(
         "The emulation may differ from the product, because {related}.", "Test this on the product."
     ),
-    (Kind.ROW_COUNT, Variant.PLAIN): Advice(
+    (AnomalyKind.ROW_COUNT, Variant.PLAIN): Advice(
         "Two regions write {related} of the same row. On one database, a condition or a lock lets only one do so.",
         "Add RETURNING and answer with its rows, to see the story. If two winners do no harm, accept this cause.",
     ),
-    (Kind.CHANCE, Variant.PLAIN): Advice(
+    (AnomalyKind.CHANCE, Variant.PLAIN): Advice(
         "On the same rows, {name} gives different values in {related}. That counts as a choice by chance, and one "
         "run says nothing about the next.",
         f"Use a fixed value for this check, or give a random id at least {SHORTEST_RANDOM} random characters. If it is "
         "a real choice, write each possible one as a transaction of its own.",
     ),
-    (Kind.CHANCE, Variant.DRAW): Advice(
+    (AnomalyKind.CHANCE, Variant.DRAW): Advice(
         "{name} makes a choice by chance, as with random(){where}. One run says nothing about the next.",
         "Write each possible choice as a transaction of its own.",
     ),
-    (Kind.RANDOM_VALUE, Variant.PLAIN): Advice(
+    (AnomalyKind.RANDOM_VALUE, Variant.PLAIN): Advice(
         "{name} puts a random value or a computed time into {related}, so that cannot be compared. It may hide what "
         "one transaction has read of the other's rows.",
         "Fix its random part or its clock for this check, and keep the rest of the value.",
     ),
-    (Kind.RANDOM_VALUE, Variant.OPAQUE): Advice(
+    (AnomalyKind.RANDOM_VALUE, Variant.OPAQUE): Advice(
         "{name} returns an object whose contents cannot be compared, in {related}. They may depend on rows that "
         "another transaction writes.",
         "Return plain values in its place.",

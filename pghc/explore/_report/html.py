@@ -23,7 +23,7 @@ from pghc.explore._report.values import WORDS
 from pghc.explore._wording import listed, printable, title
 
 
-class Origin(NamedTuple):
+class ReportOrigin(NamedTuple):
     """Which files were explored, and when."""
 
     paths: Sequence[Path]
@@ -34,7 +34,7 @@ class Origin(NamedTuple):
         return printable(f"pghc explore ran {names or 'a Python program'} on {self.began:%Y-%m-%d at %H:%M %Z}.")
 
 
-class _Mark(NamedTuple):
+class _MatrixCell(NamedTuple):
     """A cell of the matrix."""
 
     letter: str
@@ -47,14 +47,14 @@ class _Mark(NamedTuple):
 
 
 _MARKS = {
-    "stops": _Mark("S", WORDS["stops"], "#8B0000"),
-    "differ": _Mark("D", WORDS["differ"], "#B34700"),
-    "unserial": _Mark("N", WORDS["unserial"], "#8E3A8E"),
-    "reader": _Mark("R", WORDS["reader"], "#0060A0"),
-    "unknown": _Mark("?", WORDS["unknown"], "#666666"),
-    "safe": _Mark("·", WORDS["safe"]),
+    "stops": _MatrixCell("S", WORDS["stops"], "#8B0000"),
+    "differ": _MatrixCell("D", WORDS["differ"], "#B34700"),
+    "unserial": _MatrixCell("N", WORDS["unserial"], "#8E3A8E"),
+    "reader": _MatrixCell("R", WORDS["reader"], "#0060A0"),
+    "unknown": _MatrixCell("?", WORDS["unknown"], "#666666"),
+    "safe": _MatrixCell("·", WORDS["safe"]),
 }
-_UNTRIED = _Mark("○", "no finding, but some start states were not played")
+_UNTRIED = _MatrixCell("○", "no finding, but some start states were not played")
 
 _LEFT = "text-align: left"
 #: It marks a file as ours.
@@ -76,7 +76,7 @@ summary { cursor: pointer; padding: 0.2rem 0; }
 """
 
 
-def html_page(summary: Summary, origin: Origin | None) -> str:
+def html_page(summary: Summary, origin: ReportOrigin | None) -> str:
     first_screen = f"<p>{escape(str(origin))}</p>" if origin else ""
     first_screen += _verdict(summary) + _table(overview_rows(summary))
     rest = f"{_sections(summary, 'h2')}<h2>Warnings and notes</h2>{_remarks(Page(summary, everything=True))}"
@@ -138,7 +138,7 @@ def _matrix(summary: Summary) -> str:
     for number, one in enumerate(summary.operations, 1):
         rows.append(f'<th style="{_LEFT}; white-space: nowrap">{number}. {escape(printable(one))}</th>')
         for other in summary.operations:
-            mark = marks.get(frozenset([one, other]), _Mark("", "not explored"))
+            mark = marks.get(frozenset([one, other]), _MatrixCell("", "not explored"))
             tip = escape(f"{title([one, other])}: {mark.meaning}")
             rows[-1] += f'<td title="{tip}" style="{mark.style}">{mark.letter}</td>'
     legend = dict.fromkeys([*_MARKS.values(), *marks.values()])

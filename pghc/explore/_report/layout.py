@@ -9,12 +9,12 @@ from pghc.explore._model.anomaly import Finding
 from pghc.explore._wording import printable
 
 
-class Span(NamedTuple):
+class TextSpan(NamedTuple):
     text: str
     role: Finding | Literal["heading", "bullet", "data"] | None = None
 
 
-Line = list[Span]
+Line = list[TextSpan]
 
 
 class Paragraph(NamedTuple):
@@ -28,11 +28,11 @@ class Paragraph(NamedTuple):
 
 
 def line(text: str = "", heading: str = "") -> Line:
-    return [Span(heading, "heading"), Span(text)]
+    return [TextSpan(heading, "heading"), TextSpan(text)]
 
 
 def bullet(text: str, indent: str = "    ") -> Line:
-    return [Span(f"{indent}- ", "bullet"), Span(text)]
+    return [TextSpan(f"{indent}- ", "bullet"), TextSpan(text)]
 
 
 def plain(spans: Line) -> str:
@@ -50,5 +50,5 @@ def aligned(rows: Sequence[Line]) -> list[Line]:
     widths[-1] = 0
     lines = []
     for row in rows if len(rows) > 1 else ():
-        lines.append([Span(text.ljust(width), role) for (text, role), width in zip(row, widths, strict=True)])
+        lines.append([TextSpan(text.ljust(width), role) for (text, role), width in zip(row, widths, strict=True)])
     return lines

@@ -7,11 +7,11 @@ from itertools import chain
 
 from pghc.explore._analysis.causes import RootCause
 from pghc.explore._analysis.summary import Summary
-from pghc.explore._model.anomaly import Finding, Kind
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.anomaly import AnomalyKind, Finding
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.products import POSTGRES, title_of
 from pghc.explore._model.values import Column
-from pghc.explore._report.layout import Line, Span
+from pghc.explore._report.layout import Line, TextSpan
 from pghc.explore._report.values import WORDS
 from pghc.explore._wording import counted, printable, some, title
 
@@ -36,7 +36,7 @@ def verdict_of(summary: Summary) -> str:
     return f"Not safe: {len(wrong)} of {counted(len(everyone), noun)} can go wrong. {left}"
 
 
-def finding_line(trial: Trial, finding: Finding) -> str:
+def finding_line(trial: PlayedGroup, finding: Finding) -> str:
     """For a finding that has just become known."""
     product = "" if trial.replication == POSTGRES else f" with {title_of(trial.replication)}"
     sequences = " (with shared sequences)" if trial.shares_numbers else ""
@@ -49,7 +49,7 @@ def overview_rows(summary: Summary) -> list[Line]:
     for cause in summary.causes:
         for table in dict.fromkeys(_tables(cause)) if cause.is_open else ():
             by_table[table].append(cause)
-    rows = [list(map(Span, ["table", "worst finding", "pairs", "causes"]))]
+    rows = [list(map(TextSpan, ["table", "worst finding", "pairs", "causes"]))]
     for table, causes in by_table.items():
         finding = causes[0].findings["marked"]
         pairs = set(chain.from_iterable(cause.groups for cause in causes))
@@ -57,7 +57,12 @@ def overview_rows(summary: Summary) -> list[Line]:
         if table == _TIME_STAMPS:
             kinds = some(map(str, chain.from_iterable(cause.subjects for cause in causes)), 2)
         rows.append(
-            [Span(printable(table)), Span(WORDS[finding], finding), Span(str(len(pairs))), Span(printable(kinds))]
+            [
+                TextSpan(printable(table)),
+                TextSpan(WORDS[finding], finding),
+                TextSpan(str(len(pairs))),
+                TextSpan(printable(kinds)),
+            ]
         )
     return rows
 
@@ -68,4 +73,6 @@ def _tables(cause: RootCause) -> list[str]:
     if cause.kind.subject in ("table", "column"):
         return [subject.table if isinstance(subject, Column) else subject for subject in cause.subjects]
     columns = [related for related in cause.anomaly.related if isinstance(related, Column)]
-    return [column.table for column in columns] or ["(sequences)" if cause.kind is Kind.SEQUENCE else "(no one table)"]
+    return [column.table for column in columns] or [
+        "(sequences)" if cause.kind is AnomalyKind.SEQUENCE else "(no one table)"
+    ]

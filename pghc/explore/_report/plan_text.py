@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pghc.explore._analysis.summary import Summary
-from pghc.explore._model.anomaly import Kind
+from pghc.explore._model.anomaly import AnomalyKind
 from pghc.explore._model.products import title_of
 from pghc.explore._model.warning import WarningKind
 from pghc.explore._report import advice
@@ -50,7 +50,7 @@ def _placement(summary: Summary) -> Iterator[Line]:
     elif plan.uncured:
         yield line(f"  No plan cures: {' '.join(map(tag, plan.uncured))}")
     kinds = {cause.kind for cause in summary.incurable} | {warning.kind for warning in summary.open_warnings}
-    if kinds & {Kind.SEQUENCE, Kind.UNLOGGED, WarningKind.SEQUENCE}:
+    if kinds & {AnomalyKind.SEQUENCE, AnomalyKind.UNLOGGED, WarningKind.SEQUENCE}:
         yield line(
             "  A sequence or an unlogged table is local to a region. It works only if one region runs every "
             "operation that uses it."

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pghc.errors import BadInput
 from pghc.explore._model.evidence import Ranges
-from pghc.explore._model.history import Effect, Run
+from pghc.explore._model.history import Effect, PlayedRun
 from pghc.explore._model.products import POSTGRES, title_of
 from pghc.explore._model.rows import FIRST_ROWS, StartState
 from pghc.explore._model.schedule import REGIONS, Step
@@ -41,7 +41,7 @@ class Hold(NamedTuple):
 class Replay:
     """``steps``: those of the story. ``regions``: those whose rows it prints. ``ranges``: as for `Regions.play`."""
 
-    run: Run
+    run: PlayedRun
     steps: Sequence[Step]
     regions: Sequence[int]
     transactions: Sequence[Transaction]

@@ -9,7 +9,7 @@ from itertools import groupby
 from pghc.explore._analysis.counterexample import Counterexample
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._model.anomaly import Finding
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.history import Answer, Loss, Refusal
 from pghc.explore._model.products import POSTGRES, title_of
 from pghc.explore._model.rows import net, only
@@ -17,7 +17,7 @@ from pghc.explore._model.schedule import REGIONS, Step
 from pghc.explore._report import values
 from pghc.explore._report.diagram import space_time
 from pghc.explore._report.replay import Replay
-from pghc.explore._report.story_ending import Ending
+from pghc.explore._report.story_ending import StoryEnding
 from pghc.explore._report.values import WORDS
 from pghc.explore._wording import counted, listed, printable, title
 
@@ -51,7 +51,7 @@ def figure_of(example: Counterexample) -> str:
     return space_time(verdict.run.schedule, steps, list(map(printable, trial.labels)), wrong)
 
 
-def beginning(trial: Trial) -> Iterator[str]:
+def beginning(trial: PlayedGroup) -> Iterator[str]:
     """How the start state was reached."""
     repeated = []
     for (name, _), steps in groupby(trial.start.path, lambda step: (step.name, bool(step.client))):
@@ -67,7 +67,7 @@ def beginning(trial: Trial) -> Iterator[str]:
 
 def told(example: Counterexample, *, briefly: bool) -> list[str]:
     """The lines below the heading. A cause is told ``briefly``, and a pair with all its rows and serial orders."""
-    ending = Ending(example)
+    ending = StoryEnding(example)
     lines = [*_Steps(example, briefly=briefly).lines(), *(ending.in_short() if briefly else ending.in_full())]
     return [f"  {printable(line)}" for line in (*beginning(example.trial), *lines)]
 
@@ -88,7 +88,7 @@ class _Steps:
         trial, verdict, self._steps, _, self._tables = example
         self._labels, self._replication, self._briefly = trial.labels, trial.replication, briefly
         self._run, self._raw, self._ignored, self._serial = verdict.run, verdict.raw, verdict.ignored, verdict.serial
-        self._answering = Ending(example).answering() if briefly else range(len(trial.labels))
+        self._answering = StoryEnding(example).answering() if briefly else range(len(trial.labels))
 
     def lines(self) -> list[str]:
         return [f"{number}. {self._told(step)}" for number, step in enumerate(self._steps, 1)]

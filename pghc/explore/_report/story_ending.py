@@ -7,19 +7,19 @@ from typing import NamedTuple
 
 from pghc.explore._analysis.counterexample import Counterexample
 from pghc.explore._checker.ignored_columns import without
-from pghc.explore._model.history import AnswerForm, Effect, Run
+from pghc.explore._model.history import AnswerForm, Effect, PlayedRun
 from pghc.explore._model.products import POSTGRES, title_of
 from pghc.explore._model.rows import UNCHANGED, State, only
 from pghc.explore._model.schedule import REGIONS
 from pghc.explore._report import values
 
 
-class _View(NamedTuple):
+class _TitledRows(NamedTuple):
     """Rows under a heading, and the run whose answers belong to them."""
 
     heading: str
     state: State
-    run: Run
+    run: PlayedRun
 
 
 class _OtherAnswer(NamedTuple):
@@ -27,7 +27,7 @@ class _OtherAnswer(NamedTuple):
     outcome: str
 
 
-class Ending:
+class StoryEnding:
     def __init__(self, example: Counterexample) -> None:
         trial, verdict, _, self._wrong, self._tables = example
         self._example, self._labels, self._replication = example, trial.labels, trial.replication
@@ -86,7 +86,7 @@ class Ending:
             return "Postgres retries without end, and no later transaction passes this link."
         return f"{title_of(self._replication)} cannot resolve this, and no later transaction passes this link."
 
-    def _one_database(self, views: Sequence[_View], rows: Sequence[str]) -> str:
+    def _one_database(self, views: Sequence[_TitledRows], rows: Sequence[str]) -> str:
         """How the serial orders differ from the regions: in an answer if they do, or else in these rows."""
         answers = [self._other_answer(view.run) for view in views]
         if not any(answers) and all(rows):
@@ -101,7 +101,7 @@ class Ending:
                 results.append(f"the end is {text}" if text else "other rows differ")
         return f"On one database, {_alternatives(results, ', or ')}"
 
-    def _outcome_of_the_second(self, views: Sequence[_View], answers: Sequence[_OtherAnswer | None]) -> str:
+    def _outcome_of_the_second(self, views: Sequence[_TitledRows], answers: Sequence[_OtherAnswer | None]) -> str:
         """What the second of two transactions gets, if that is the difference in both serial orders."""
         outcomes = set()
         for view, answer in zip(views, answers, strict=True):
@@ -118,30 +118,32 @@ class Ending:
         one, other = values.contrast(states, briefly=True)
         return f"{ours[0].heading} {one}, and {REGIONS[self._wrong[1].region]} with {other}."
 
-    def _our_views(self) -> list[_View]:
+    def _our_views(self) -> list[_TitledRows]:
         if self._finding == "stops":
             return []
         views = []
         for step in self._wrong:
             region = REGIONS[step.region]
             headings = {"differ": f"{region} ends with", "reader": f"A reader in {region} now sees"}
-            views.append(_View(headings.get(self._finding, "All regions end with"), self._run.states[step], self._run))
+            views.append(
+                _TitledRows(headings.get(self._finding, "All regions end with"), self._run.states[step], self._run)
+            )
         return views
 
-    def _their_views(self) -> list[_View]:
+    def _their_views(self) -> list[_TitledRows]:
         if self._finding != "reader":
-            return [_View(self._after(run.schedule.orders[0]), run.ends[0], run) for run in self._serial]
+            return [_TitledRows(self._after(run.schedule.orders[0]), run.ends[0], run) for run in self._serial]
         views = []
         for run in self._example.equivalent:
             for count, state in enumerate(run.history(0)):
-                views.append(_View(self._after(run.schedule.orders[0][:count]), state, run))
+                views.append(_TitledRows(self._after(run.schedule.orders[0][:count]), state, run))
         return views
 
-    def _has_equal_names(self, ours: Sequence[_View]) -> bool:
+    def _has_equal_names(self, ours: Sequence[_TitledRows]) -> bool:
         """Whether two regions differ only in values with the same name, such as two rounded times."""
         return self._finding == "differ" and ours[0].state == ours[1].state
 
-    def _differing_values(self, ours: Sequence[_View]) -> list[str]:
+    def _differing_values(self, ours: Sequence[_TitledRows]) -> list[str]:
         texts = values.contrast(self._raw_states())
         return [f"{view.heading} {text}." for view, text in zip(ours, texts, strict=True)]
 
@@ -151,7 +153,7 @@ class Ending:
         shown = [only(self._tables, state) for state in states]
         return shown if shown[0] != shown[1] else states
 
-    def _with_other_answers(self, runs: Sequence[Run]) -> list[int]:
+    def _with_other_answers(self, runs: Sequence[PlayedRun]) -> list[int]:
         numbers = []
         for number in range(len(self._labels)):
             answers = {run.answers.get(number) for run in runs}
@@ -159,10 +161,10 @@ class Ending:
                 numbers.append(number)
         return numbers
 
-    def _answers(self, run: Run, transactions: Sequence[int]) -> list[str]:
+    def _answers(self, run: PlayedRun, transactions: Sequence[int]) -> list[str]:
         return [f"{self._labels[number]} {_outcome(run.effects[number])}" for number in transactions]
 
-    def _other_answer(self, serial: Run) -> _OtherAnswer | None:
+    def _other_answer(self, serial: PlayedRun) -> _OtherAnswer | None:
         """The first answer that a serial run gives otherwise than the regions."""
         for number in self._with_other_answers([self._run, serial]):
             effect = serial.effects[number]

@@ -11,7 +11,7 @@ from pghc.explore._analysis.summary import Summary
 from pghc.explore._checker.group_result import GroupResult
 from pghc.explore._model.anomaly import Finding
 from pghc.explore._model.products import POSTGRES, title_of
-from pghc.explore._report.layout import Line, Span, aligned, line
+from pghc.explore._report.layout import Line, TextSpan, aligned, line
 from pghc.explore._report.values import WORDS
 from pghc.explore._wording import counted, quoted, title
 
@@ -78,7 +78,7 @@ class FindingsTable:
             head = list(COLUMNS[:count])
         elif len(replications) == 1:
             head += COLUMNS[1:count]
-        rows = [list(map(Span, ["", *head]))]
+        rows = [list(map(TextSpan, ["", *head]))]
         for key in self._shown:
             row, (transactions, is_collision) = self._rows[key], key
             found: Sequence[Finding] = list(next(iter(row.values())).findings.values())[:count]
@@ -86,7 +86,7 @@ class FindingsTable:
                 otherwise: Finding = "unknown" if self._summary.why_incomplete else "safe"
                 found = [row[name].findings["marked"] if name in row else otherwise for name in replications]
             name = title(transactions) + (" (sequences)" if is_collision else "")
-            rows.append([Span(name), *(Span(WORDS[finding], finding) for finding in found)])
+            rows.append([TextSpan(name), *(TextSpan(WORDS[finding], finding) for finding in found)])
         return rows
 
     def _is_notable(self, key: _Key) -> bool:

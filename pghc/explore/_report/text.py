@@ -17,7 +17,7 @@ from pghc.explore._model.products import POSTGRES, PRODUCTS, title_of
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.warning import Caveat
 from pghc.explore._report import advice, story
-from pghc.explore._report.layout import Line, Paragraph, Span, aligned, bullet, line, tag
+from pghc.explore._report.layout import Line, Paragraph, TextSpan, aligned, bullet, line, tag
 from pghc.explore._report.once import effect_lines
 from pghc.explore._report.overview import overview_rows, verdict_of
 from pghc.explore._report.plan_text import MOST_LISTED, plan_paragraph
@@ -87,7 +87,7 @@ class Page:
         steps = story.told(cause.example, briefly=True) if cause.example else []
         return [
             first,
-            *([Span(step, "data")] for step in steps),
+            *([TextSpan(step, "data")] for step in steps),
             line(f" {why}", "  Why:"),
             line(f" {cure}", "  Cure:"),
         ]

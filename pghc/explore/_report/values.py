@@ -9,7 +9,7 @@ from itertools import chain
 
 from pghc.explore._model.anomaly import Finding
 from pghc.explore._model.history import Answer, AnswerForm
-from pghc.explore._model.rows import Row, State
+from pghc.explore._model.rows import State, TableRow
 from pghc.explore._model.times_and_uuids import SECOND, Stamp, Uuid, pieces_of
 from pghc.explore._model.values import (
     IGNORED,
@@ -71,7 +71,7 @@ def changes(before: State, after: State, *, briefly: bool = False) -> str:
     return _some(phrases)
 
 
-def identified(row: Row, briefly: bool) -> str:
+def identified(row: TableRow, briefly: bool) -> str:
     """The row's table and its key. Without a key, that is the whole row."""
     return _row(row, () if row.table.key else row.table.columns, briefly)
 
@@ -175,14 +175,14 @@ def _but(present: Sequence[str], missing: Sequence[str]) -> str:
     return ", but ".join(_some(part, " and ") for part in (present, missing) if part)
 
 
-def _rows_of(states: Sequence[State]) -> list[Row]:
-    rows: list[Row] = []
+def _rows_of(states: Sequence[State]) -> list[TableRow]:
+    rows: list[TableRow] = []
     for state in states:
         rows.extend(row for row, _ in state)
     return rows
 
 
-def _versions_of_one_row(states: Sequence[State]) -> list[Row]:
+def _versions_of_one_row(states: Sequence[State]) -> list[TableRow]:
     """Each state's version of the only row in which they differ. Empty if that is not how they differ."""
     disputed = frozenset.union(*states) - frozenset.intersection(*states)
     identities = {row.identity for row, _ in disputed}
@@ -193,10 +193,10 @@ def _versions_of_one_row(states: Sequence[State]) -> list[Row]:
     return [next(iter(present)) for present in copies] if all(len(present) == 1 for present in copies) else []
 
 
-def _copies(states: Sequence[State], versions: Sequence[Row]) -> list[dict[Row, int]]:
+def _copies(states: Sequence[State], versions: Sequence[TableRow]) -> list[dict[TableRow, int]]:
     """For each state, how many copies of each version it holds. A version that a state removes was there at first."""
     counts = [dict(state) for state in states]
-    copies: list[dict[Row, int]] = [{} for _ in states]
+    copies: list[dict[TableRow, int]] = [{} for _ in states]
     for row in versions:
         at_first = max(0, *(-count.get(row, 0) for count in counts))
         for count, present in zip(counts, copies, strict=True):
@@ -209,7 +209,7 @@ def _times(count: int, text: str) -> str:
     return f"{count} times {text}" if count > 1 else text
 
 
-def _update(old: Row, new: Row, briefly: bool) -> str:
+def _update(old: TableRow, new: TableRow, briefly: bool) -> str:
     cells = []
     for column, value in _fields_of(new, _varying([old, new])):
         before, after = _value(old.cells[column.name], column, briefly), _value(value, column, briefly)
@@ -217,24 +217,24 @@ def _update(old: Row, new: Row, briefly: bool) -> str:
     return f"{_row(new, (), briefly)} has {', '.join(cells)}"
 
 
-def _by_identity(rows: Iterable[Row]) -> Mapping[Row, list[Row]]:
-    found: dict[Row, list[Row]] = {}
+def _by_identity(rows: Iterable[TableRow]) -> Mapping[TableRow, list[TableRow]]:
+    found: dict[TableRow, list[TableRow]] = {}
     for row in sorted(set(rows), key=lambda row: (row.table.name, list(map(text_of, row.values)))):
         found.setdefault(row.identity, []).append(row)
     return found
 
 
-def _filled(row: Row) -> list[str]:
+def _filled(row: TableRow) -> list[str]:
     return [name for name, value in row.cells.items() if value not in (None, IGNORED)]
 
 
-def _telling(row: Row) -> list[str]:
+def _telling(row: TableRow) -> list[str]:
     """The first few columns that the transaction has chosen. Times and new UUIDs tell a reader little."""
     chosen = [name for name, value in row.cells.items() if value and not only_symbol(value)]
     return [name for name in chosen if name not in row.table.key][:FEW_COLUMNS]
 
 
-def _varying(versions: Sequence[Row]) -> list[str]:
+def _varying(versions: Sequence[TableRow]) -> list[str]:
     columns = []
     for name in versions[0].table.columns:
         values = {row.cells[name] for row in versions}
@@ -243,12 +243,12 @@ def _varying(versions: Sequence[Row]) -> list[str]:
     return columns
 
 
-def _row(row: Row, columns: Collection[str], briefly: bool) -> str:
+def _row(row: TableRow, columns: Collection[str], briefly: bool) -> str:
     """The row's key, and these columns."""
     return f"{printable(row.table.name)} ({_cells(_fields_of(row, {*row.table.key, *columns}), briefly)})"
 
 
-def _fields_of(row: Row, names: Collection[str]) -> list[tuple[Column, Value]]:
+def _fields_of(row: TableRow, names: Collection[str]) -> list[tuple[Column, Value]]:
     return [(column, value) for column, value in row.fields() if column.name in names]
 
 

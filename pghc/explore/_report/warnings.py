@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pghc.explore._model.warning import Caveat, Note, Sign, WarningKind, Work
+from pghc.explore._model.warning import Caveat, Note, OperationWrites, Sign, WarningKind
 from pghc.explore._report import values
 from pghc.explore._wording import listed, printable, quoted
 
@@ -161,6 +161,6 @@ def _items(warning: Caveat) -> str:
     return listed(warning.items)
 
 
-def _work(work: Work) -> str:
+def _work(work: OperationWrites) -> str:
     does = "fails" if work.failed else f"writes {listed(work.tables) or 'nothing'}"
     return f"{does} as client {work.client}"

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 from pghc.explore._checker.ignored_columns import without
 from pghc.explore._checker.present_time import exact_offsets, in_days
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row, StartState, net
+from pghc.explore._model.rows import StartState, TableRow, net
 from pghc.explore._model.times_and_uuids import STAMP, with_symbols
 from pghc.explore._model.values import Column, Field, Value, text_in
 
@@ -36,7 +36,7 @@ class Conduct(NamedTuple):
     failed: bool
     has_answer: bool
     writes: frozenset[tuple[str, WriteKind]]
-    contested: frozenset[Row]
+    contested: frozenset[TableRow]
 
 
 class Sample(NamedTuple):
@@ -61,7 +61,7 @@ class Sample(NamedTuple):
         return {part for part, values in self.values.items() if other.values.get(part) == values}
 
 
-def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], contested: set[Row]) -> Sample:
+def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], contested: set[TableRow]) -> Sample:
     def coarse(where: Field, value: Value) -> Value:
         return with_symbols(value, partial(in_days, clock=effect.clock))
 

@@ -9,13 +9,13 @@ from pghc.explore._checker.partial_order_reduction import Footprint, footprint, 
 from pghc.explore._checker.serializability import Check
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.anomaly import rank
-from pghc.explore._model.evidence import Evidence, Reach, Trial
+from pghc.explore._model.evidence import PlayedGroup, Reach, SearchEvidence
 from pghc.explore._model.groups import Groups, joined, share_a_group
-from pghc.explore._model.rows import FIRST_ROWS, Row
+from pghc.explore._model.rows import FIRST_ROWS, TableRow
 from pghc.explore._model.schedule import Schedule, anywhere
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 from pghc.explore._search import sequences
 from pghc.explore._search.group import GroupPlayer
 from pghc.explore._search.listener import Listener
@@ -29,7 +29,13 @@ class Search:
     """It may end at any moment, and still has a `survey`."""
 
     def __init__(
-        self, regions: Regions, groups: Sequence[Group], ignored: frozenset[Column], listener: Listener, *, ranges: bool
+        self,
+        regions: ReplicatedRegions,
+        groups: Sequence[Group],
+        ignored: frozenset[Column],
+        listener: Listener,
+        *,
+        ranges: bool,
     ) -> None:
         self._regions, self._groups, self._ignored, self._listener = regions, groups, ignored, listener
         #: From the first collision on, all groups run with ranges. Otherwise it would hide their findings.
@@ -37,7 +43,7 @@ class Search:
         self._collision: Check | None = None
         self._checks = unplayed(groups, regions.replication, ignored)
         self._footprints: dict[str, Footprint] = {}
-        self._numbered: dict[Column, Row] = {}
+        self._numbered: dict[Column, TableRow] = {}
         self._draws: dict[str, frozenset[str]] = {}
         self._numbering = sequences.Numbering(regions)
         self.orders = 0
@@ -83,7 +89,7 @@ class Search:
         if self._has_ranges:
             reach.numbered |= self._numbering.columns_in(check.trial for check in self._checks)
 
-    def survey(self, given: Evidence) -> Survey:
+    def survey(self, given: SearchEvidence) -> Survey:
         """Hand the runs over to the checker. The server is no longer needed."""
         evidence = replace(
             given,
@@ -136,7 +142,7 @@ class Search:
 
 def unplayed(groups: Sequence[Group], replication: str, ignored: frozenset[Column] = frozenset()) -> list[Check]:
     """The checks of groups that cover no schedule yet."""
-    return [Check(Trial(transactions, replication=replication), ignored) for transactions, _ in groups]
+    return [Check(PlayedGroup(transactions, replication=replication), ignored) for transactions, _ in groups]
 
 
 def _with_order_for(check: Check, groups: Groups) -> Groups:

@@ -12,13 +12,13 @@ from pghc.errors import BadInput
 from pghc.explore._checker.present_time import LONG_GAP
 from pghc.explore._checker.refinement import Need, judged
 from pghc.explore._checker.serializability import Check
-from pghc.explore._model.evidence import Ranges, Runs, Trial
-from pghc.explore._model.history import Run, effects_of
+from pghc.explore._model.evidence import PlayedGroup, Ranges, Runs
+from pghc.explore._model.history import PlayedRun, effects_of
 from pghc.explore._model.rows import StartState
 from pghc.explore._model.schedule import Schedule, serial
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 from pghc.explore._search import sequences
 
 #: Through all serial orders, if a transaction may choose by chance.
@@ -28,7 +28,7 @@ MORE_PASSES = 6
 class GroupPlayer:
     def __init__(
         self,
-        regions: Regions,
+        regions: ReplicatedRegions,
         start: StartState,
         transactions: Sequence[Transaction],
         schedules: Sequence[Schedule],
@@ -38,7 +38,7 @@ class GroupPlayer:
         self._play = partial(regions.play, start, transactions)
         self._other_clocks = list(chain.from_iterable(schedule.other_clocks() for schedule in schedules))
         orders = len(schedules) + (len(self._other_clocks) if regions.depends_on_clock else 0)
-        self.unplayed = Trial(transactions, replication=regions.replication, orders=orders, start=start)
+        self.unplayed = PlayedGroup(transactions, replication=regions.replication, orders=orders, start=start)
 
     def check(
         self, played: Callable[[], None], *, with_ranges: bool, may_skip: bool, draws: Sequence[Collection[str]] = ()
@@ -57,7 +57,7 @@ class GroupPlayer:
                 done.add(answer)
         return answer
 
-    def _first_pass(self, with_ranges: bool, draws: Sequence[Collection[str]]) -> tuple[Trial, set[str]]:
+    def _first_pass(self, with_ranges: bool, draws: Sequence[Collection[str]]) -> tuple[PlayedGroup, set[str]]:
         """Also returns the larger tables that it reads. To save time, only this pass has their rows in order."""
         ranges_for = partial(sequences.ranges_for, start=self._start, catalog=self._regions.catalog)
         expected = ranges_for(sequences.shared_by(enumerate(draws))) if with_ranges else {}
@@ -70,7 +70,7 @@ class GroupPlayer:
             runs = self._pass_in_order(larger, ranges)
         return replace(self.unplayed, runs=Runs([runs]), shared=tuple(users), ranges=ranges), larger
 
-    def _with(self, need: Need, trial: Trial, larger: set[str], played: Callable[[], None]) -> Trial:
+    def _with(self, need: Need, trial: PlayedGroup, larger: set[str], played: Callable[[], None]) -> PlayedGroup:
         """The trial with these further runs."""
         passes, replicated = list(trial.runs.passes), list(trial.runs.replicated)
         match need:
@@ -90,16 +90,16 @@ class GroupPlayer:
                 passes += [self._serial_pass(trial.ranges) for _ in range(MORE_PASSES)]
         return replace(trial, runs=Runs(passes, replicated))
 
-    def _serial_pass(self, ranges: Ranges) -> list[Run]:
+    def _serial_pass(self, ranges: Ranges) -> list[PlayedRun]:
         return [self._play(serial(order), ranges) for order in permutations(range(len(self.unplayed.names)))]
 
-    def _pass_in_order(self, tables: set[str], ranges: Ranges) -> list[Run]:
+    def _pass_in_order(self, tables: set[str], ranges: Ranges) -> list[PlayedRun]:
         self._regions.keep_in_order(tables)
         runs = self._serial_pass(ranges)
         self._regions.keep_in_order(tables, is_kept=False)
         return runs
 
-    def _watched_pass(self, trial: Trial, larger: set[str]) -> list[Run]:
+    def _watched_pass(self, trial: PlayedGroup, larger: set[str]) -> list[PlayedRun]:
         """Empty if a transaction does something else while it is watched. For example, COPY then refuses to insert."""
         usual = list(effects_of(trial.runs.serial))
         written = set[str]().union(*(effect.writes for effect in usual))
@@ -110,13 +110,13 @@ class GroupPlayer:
         return []
 
     def _add_runs(
-        self, schedules: Sequence[Schedule], ranges: Ranges, runs: list[Run], played: Callable[[], None]
+        self, schedules: Sequence[Schedule], ranges: Ranges, runs: list[PlayedRun], played: Callable[[], None]
     ) -> None:
         for schedule in schedules:
             runs.append(self._play(schedule, ranges, like=self._alike(schedule, runs)))
             played()
 
-    def _alike(self, schedule: Schedule, runs: Sequence[Run]) -> Run | None:
+    def _alike(self, schedule: Schedule, runs: Sequence[PlayedRun]) -> PlayedRun | None:
         """A run in which all operations have run in the same order, and on the same rows, as they will here."""
         if not all(transaction.operation for transaction in self.unplayed.transactions):
             return None

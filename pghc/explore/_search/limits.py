@@ -11,8 +11,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 
 from pghc.explore._checker.ignored_columns import hidden, without
-from pghc.explore._model.evidence import Limit
-from pghc.explore._model.rows import Row, StartState
+from pghc.explore._model.evidence import PossibleLimit
+from pghc.explore._model.rows import StartState, TableRow
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
 from pghc.explore._search.sampler import Sampler, Stretch
@@ -20,13 +20,13 @@ from pghc.explore._search.sampler import Sampler, Stretch
 
 def limits_beyond(
     stretches: Iterable[Stretch], transactions: Sequence[Transaction], sampler: Sampler, ignored: Collection[Column]
-) -> Iterator[Limit]:
+) -> Iterator[PossibleLimit]:
     """``stretches``: repeats that found no end. Only a transaction that writes can act on a limit."""
 
-    def identities(rows: Iterable[Row]) -> set[Row]:
+    def identities(rows: Iterable[TableRow]) -> set[TableRow]:
         return {row.rewritten(partial(hidden, ignored)).identity for row in rows}
 
-    def counted(reader: Transaction, state: StartState, rows: set[Row], least: int) -> set[str]:
+    def counted(reader: Transaction, state: StartState, rows: set[TableRow], least: int) -> set[str]:
         """The tables in which the reader may look at so many of these rows, without writing them."""
         tables = _tables_with(rows, least) & sampler.queried[reader.name]
         effect = sampler.watched(state, reader, tables) if tables else None
@@ -47,9 +47,9 @@ def limits_beyond(
             for state in (start, end):
                 tables |= counted(reader, state, replaced, least=2)
             for table in sorted(tables):
-                yield Limit(reader.name, writer, table)
+                yield PossibleLimit(reader.name, writer, table)
 
 
-def _tables_with(rows: Iterable[Row], least: int) -> set[str]:
+def _tables_with(rows: Iterable[TableRow], least: int) -> set[str]:
     counts = Counter(row.table.name for row in rows)
     return {table for table, count in counts.items() if count >= least}

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from pghc.explore._model.anomaly import Finding
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.evidence import PlayedGroup
 
 
 def _nothing(*_: object) -> None:
@@ -20,4 +20,4 @@ class Listener(NamedTuple):
     stage: Callable[[str, int], None] = _nothing
     advances: Callable[[], None] = _nothing
     #: With each trial that is not safe as marked, as soon as that is known.
-    finds: Callable[[Trial, Finding], None] = _nothing
+    finds: Callable[[PlayedGroup, Finding], None] = _nothing

@@ -11,11 +11,11 @@ from pghc.explore._checker.present_time import BLUR_SECONDS, is_ambiguous
 from pghc.explore._executors.contract import Crashed, TooSlow
 from pghc.explore._model import sql_text
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import FIRST_ROWS, Row, StartState
+from pghc.explore._model.rows import FIRST_ROWS, StartState, TableRow
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.usage import Usage
 from pghc.explore._model.values import Column
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 from pghc.explore._search.conduct import Sample, sample_of
 
 
@@ -30,13 +30,15 @@ class Stretch(NamedTuple):
 class Sampler:
     """Running a transaction raises `TooSlow` or `Crashed`. All dictionaries have a transaction's name as their key."""
 
-    def __init__(self, regions: Regions, transactions: Sequence[Transaction], ignored: Collection[Column]) -> None:
+    def __init__(
+        self, regions: ReplicatedRegions, transactions: Sequence[Transaction], ignored: Collection[Column]
+    ) -> None:
         self.usage = {transaction.name: Usage() for transaction in transactions}
         #: The tables that it reads by its own SQL, and not only to check a foreign key.
         self.queried: dict[str, set[str]] = {transaction.name: set() for transaction in transactions}
         self.first_steps: dict[str, Stretch] = {}
         #: The first rows that it updates or deletes.
-        self.replaced: dict[str, set[Row]] = {}
+        self.replaced: dict[str, set[TableRow]] = {}
         #: Why it could not be judged on some state.
         self.refusals: dict[str, str] = {}
         self._regions, self._transactions, self._ignored = regions, transactions, ignored
@@ -63,7 +65,7 @@ class Sampler:
                 effect, after = self._try(state, transaction)
             self._note_tables(transaction.name, effect)
             of_others = [rows for name, rows in self.replaced.items() if name != transaction.name]
-            self._samples[key] = sample_of(effect, after, self._ignored, set[Row]().union(*of_others))
+            self._samples[key] = sample_of(effect, after, self._ignored, set[TableRow]().union(*of_others))
             if self._samples[key].moves_on:
                 self.first_steps.setdefault(transaction.name, Stretch(transaction.name, state, after))
         return self._samples[key]

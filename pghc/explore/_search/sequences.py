@@ -7,13 +7,13 @@ from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Mapping
 from itertools import chain
 
-from pghc.explore._model.evidence import Ranges, Trial
-from pghc.explore._model.history import Run
-from pghc.explore._model.rows import MOST_ROWS, Row, StartState
-from pghc.explore._model.schema import Position
+from pghc.explore._model.evidence import PlayedGroup, Ranges
+from pghc.explore._model.history import PlayedRun
+from pghc.explore._model.rows import MOST_ROWS, StartState, TableRow
+from pghc.explore._model.schema import SequencePosition
 from pghc.explore._model.values import Column, text_in
 from pghc.explore._postgres.catalog import Catalog
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 
 
 def shared_by(draws: Iterable[tuple[int, Collection[str]]]) -> dict[str, list[int]]:
@@ -27,7 +27,7 @@ def shared_by(draws: Iterable[tuple[int, Collection[str]]]) -> dict[str, list[in
 
 def ranges_for(users: Mapping[str, Iterable[int]], start: StartState, catalog: Catalog, first: int = 0) -> Ranges:
     """The users of a sequence get its ranges from the ``first`` on. Range 0 is where the sequence stands."""
-    ranges: dict[int, list[Position]] = {}
+    ranges: dict[int, list[SequencePosition]] = {}
     for sequence, numbers in users.items():
         position = start.position_of(sequence, catalog.schema)
         for index, number in enumerate(numbers, first):
@@ -39,13 +39,13 @@ def ranges_for(users: Mapping[str, Iterable[int]], start: StartState, catalog: C
 class Numbering:
     """Finds the columns that get a number from a sequence. A far range makes the number stand out."""
 
-    def __init__(self, regions: Regions) -> None:
+    def __init__(self, regions: ReplicatedRegions) -> None:
         self._regions = regions
         self._tried: set[Hashable] = set()
 
-    def columns_in(self, trials: Iterable[Trial]) -> dict[Column, Row]:
+    def columns_in(self, trials: Iterable[PlayedGroup]) -> dict[Column, TableRow]:
         """Each with such a row. Work that has been tried is not run again."""
-        found: dict[Column, Row] = {}
+        found: dict[Column, TableRow] = {}
         for trial in trials:
             for run in trial.runs.serial:
                 drawing = {number: effect for number, effect in run.effects.items() if effect.draws}
@@ -63,7 +63,7 @@ class Numbering:
         return found
 
 
-def _with_numbers_of(ranges: Ranges, run: Run) -> dict[Column, Row]:
+def _with_numbers_of(ranges: Ranges, run: PlayedRun) -> dict[Column, TableRow]:
     beginnings = {abs(position.value) for position in chain(*ranges.values())}
     found = {}
     for row in chain.from_iterable(effect.added for effect in run.effects.values()):

@@ -18,7 +18,7 @@ from pghc.explore._model.evidence import Reach
 from pghc.explore._model.rows import FIRST_ROWS, StartState, tables_in
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.values import Column
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 from pghc.explore._search.conduct import Part, Sample
 from pghc.explore._search.limits import limits_beyond
 from pghc.explore._search.listener import Listener
@@ -41,7 +41,7 @@ class Lead(NamedTuple):
     pair: tuple[Transaction, Transaction]
 
 
-class _Walk(NamedTuple):
+class _StateWalk(NamedTuple):
     """``is_one_client``: client 1 takes every step. Otherwise each step has a new client."""
 
     start: StartState
@@ -52,14 +52,14 @@ class _Walk(NamedTuple):
 class _Crossing(NamedTuple):
     """In a mix, the walker behaves otherwise at ``end`` than at the walk's start. ``changed``: as in `Threshold`."""
 
-    walk: _Walk
+    walk: _StateWalk
     end: StartState
     changed: frozenset[Part]
 
 
 class StartStateSearch:
     def __init__(
-        self, regions: Regions, transactions: Sequence[Transaction], ignored: Collection[Column], repeats: int
+        self, regions: ReplicatedRegions, transactions: Sequence[Transaction], ignored: Collection[Column], repeats: int
     ) -> None:
         self.reach = Reach(repeats)
         self._transactions, self._ignored = transactions, ignored
@@ -68,8 +68,8 @@ class StartStateSearch:
         self._with_client: set[str] = set()
         self._noise: dict[str, set[Part]] = {}
         self._known: set[Hashable] = set()
-        self._walks: deque[_Walk] = deque()
-        self._rivals: deque[_Walk] = deque()  # they wait until no other walk is left
+        self._walks: deque[_StateWalk] = deque()
+        self._rivals: deque[_StateWalk] = deque()  # they wait until no other walk is left
         self._crossings: deque[_Crossing] = deque()
         self._budget = BUDGET_PER_REPEAT * repeats
         self._steps_to_reorder = repeats
@@ -95,9 +95,9 @@ class StartStateSearch:
         self._survey_first_rows()
         for transaction in self._transactions:
             listener.begins(f"repeating {printable(transaction.name)}")
-            self._walk(_Walk(FIRST_ROWS, transaction))
+            self._walk(_StateWalk(FIRST_ROWS, transaction))
             if transaction.name in self._with_client:
-                self._walk(_Walk(FIRST_ROWS, transaction, is_one_client=True))
+                self._walk(_StateWalk(FIRST_ROWS, transaction, is_one_client=True))
             listener.advances()
         for name, part in parts.items():
             listener.begins(name)
@@ -143,9 +143,9 @@ class StartStateSearch:
             if (names <= self._with_client and mine.writes & theirs.writes) or (
                 names & picking_rows and mine.meets(theirs)
             ):
-                self._lead(self._meetings, _Walk(FIRST_ROWS, one, is_one_client=True), other)
+                self._lead(self._meetings, _StateWalk(FIRST_ROWS, one, is_one_client=True), other)
 
-    def _walk(self, walk: _Walk) -> None:
+    def _walk(self, walk: _StateWalk) -> None:
         walker, own = walk.walker, self._usage[walk.walker.name]
         others = [other for other in self._transactions if other is not walker]
         watchers = [other for other in others if self._sampler.uses(other, own.writes)]
@@ -170,7 +170,7 @@ class StartStateSearch:
             # No limit has ended the walk, because client 1 can go on
             self.reach.unknown_clients[walker.name] = _new_client(states[-1])
             self._open.append(stretch)
-            self._walk(_Walk(states[-1], walker, is_one_client=True))
+            self._walk(_StateWalk(states[-1], walker, is_one_client=True))
         doubling = [2**power for power in range(len(states).bit_length()) if 2**power < len(states) - 1]
         is_again = walk.is_one_client or bool(walk.start.path)  # then its ends must do
         stops = [*(doubling[:1] if is_again else doubling), len(states) - 1]
@@ -178,7 +178,9 @@ class StartStateSearch:
         for other in watchers:
             self._compare(walk, states, other, range(1, len(states)) if is_cheap else stops)
 
-    def _compare(self, walk: _Walk, states: Sequence[StartState], other: Transaction, stops: Iterable[int]) -> None:
+    def _compare(
+        self, walk: _StateWalk, states: Sequence[StartState], other: Transaction, stops: Iterable[int]
+    ) -> None:
         """Follow up the thresholds that ``other`` has along a walk."""
 
         def sample(step: int) -> Sample:
@@ -200,7 +202,7 @@ class StartStateSearch:
                 self._lead(self._meetings, just_before, other)
                 self._add_neighbours(just_before._replace(walker=other))
             if self._is_new(*change):
-                self._found(_Walk(states[step], other, walk.is_one_client))
+                self._found(_StateWalk(states[step], other, walk.is_one_client))
                 self._add_rivals(just_before, other)
 
     def _mix(self) -> None:
@@ -223,16 +225,16 @@ class StartStateSearch:
             movers = []
             for transaction in transactions:
                 turns[transaction.name].append(state)
-                step = self._step(_Walk(state, transaction))
+                step = self._step(_StateWalk(state, transaction))
                 if step.can_go_on:
                     state = step.after
                     movers.append(transaction)
             if len(movers) < 2 or not any(map(self._sampler.is_read_by_others, movers)):
                 break  # the walks have covered the rest
         for transaction in transactions:
-            self._compare_turns([_Walk(start, transaction) for start in turns[transaction.name]])
+            self._compare_turns([_StateWalk(start, transaction) for start in turns[transaction.name]])
 
-    def _compare_turns(self, turns: Sequence[_Walk]) -> None:
+    def _compare_turns(self, turns: Sequence[_StateWalk]) -> None:
         """The first is on the first rows. Less than a round lies between it and the next, so a counter may rest."""
         name = turns[0].walker.name
         series = Series(lambda turn: self._step(turns[turn]), len(turns) - 1, self._noise[name])
@@ -244,7 +246,7 @@ class StartStateSearch:
                 self._add_neighbours(turns[turn - 1])
                 self._found(turns[turn])
 
-    def _add_crossing(self, walk: _Walk, end: StartState, changed: frozenset[Part]) -> None:
+    def _add_crossing(self, walk: _StateWalk, end: StartState, changed: frozenset[Part]) -> None:
         """Each step between the walk's start and ``end`` that crosses a threshold of the walker must meet it."""
         name = walk.walker.name
         states = self._sampler.states_along(walk.start, end.path[len(walk.start.path) :])
@@ -252,16 +254,16 @@ class StartStateSearch:
         for step, before, after, parts in series.thresholds([len(states) - 1], changed):
             crosser = next(other for other in self._transactions if other.name == states[step].path[-1].name)
             if self._is_new(crosser.name, name, (before.conduct, after.conduct, parts)):
-                self._lead(self._meetings, _Walk(states[step - 1], crosser), walk.walker)
+                self._lead(self._meetings, _StateWalk(states[step - 1], crosser), walk.walker)
 
-    def _add_neighbours(self, walk: _Walk) -> None:
+    def _add_neighbours(self, walk: _StateWalk) -> None:
         """The pairs of the walker with all that can meet it at the walk's start."""
         own, state = self._usage[walk.walker.name], walk.start
         for other in self._transactions if state.path and self._sampler.writes(state, walk.walker) else ():
             if own.meets(self._usage[other.name]) and self._sampler.writes(state, other):
                 self._lead(self._neighbours, walk, other)
 
-    def _found(self, walk: _Walk) -> None:
+    def _found(self, walk: _StateWalk) -> None:
         """The walker behaves in a new way at the walk's start."""
         self._add_neighbours(walk)
         self._reorder(walk)
@@ -273,7 +275,7 @@ class StartStateSearch:
             if is_awaited or self._sampler.uses(other, changed):
                 self._walks.append(walk._replace(walker=other))
 
-    def _add_rivals(self, walk: _Walk, limited: Transaction) -> None:
+    def _add_rivals(self, walk: _StateWalk, limited: Transaction) -> None:
         """One step before a limit, try the other ways to it.
 
         Another transaction may reach a second limit, which the first has hidden. Client 1 may take smaller steps.
@@ -284,7 +286,7 @@ class StartStateSearch:
             elif rival.name in self._with_client and not walk.is_one_client:
                 self._rivals.append(walk._replace(is_one_client=True))
 
-    def _reorder(self, walk: _Walk) -> None:
+    def _reorder(self, walk: _StateWalk) -> None:
         """If the walker has waited for several others, then let each of them be the last to run."""
         path = walk.start.path
         for last in self._sampler.writers_for(walk.walker):
@@ -293,16 +295,16 @@ class StartStateSearch:
                 self._steps_to_reorder -= len(path)
                 start = self._sampler.states_along(FIRST_ROWS, [step for step in path if step not in own])[-1]
                 states = self._sampler.states_along(start, own)
-                self._compare(_Walk(start, last, walk.is_one_client), states, walk.walker, [len(states) - 1])
+                self._compare(_StateWalk(start, last, walk.is_one_client), states, walk.walker, [len(states) - 1])
 
-    def _lead(self, leads: dict[Hashable, Lead], walk: _Walk, other: Transaction) -> None:
+    def _lead(self, leads: dict[Hashable, Lead], walk: _StateWalk, other: Transaction) -> None:
         first, second = sorted([walk.walker, other], key=self._transactions.index)
         if walk.is_one_client and second.name in self._with_client:
             second = replace(second, client=1)
         if walk.start.path or second.client:  # the others have been played
             leads[key_of(walk.start), first.name, second.name, second.client] = Lead(walk.start, (first, second))
 
-    def _step(self, walk: _Walk) -> Sample:
+    def _step(self, walk: _StateWalk) -> Sample:
         if walk.is_one_client or walk.walker.name not in self._with_client:
             return self._sampler.sample(walk.start, walk.walker)
         return self._sampler.sample(walk.start, replace(walk.walker, client=_new_client(walk.start)))

@@ -47,7 +47,7 @@ _stand_ins: list[object] = []
 _red: dict[int, object] = {}
 
 
-class _Trace(Protocol):
+class _FailedCalls(Protocol):
     """The calls of an answer in a run that failed."""
 
     def frame(self) -> pd.DataFrame: ...
@@ -60,7 +60,7 @@ class _Trace(Protocol):
 class Wrong(Exception):
     """An answer to an exercise is wrong. The text says why, and ``picture`` shows the run of the answer."""
 
-    def __init__(self, text: str = "", picture: Plot | None = None, *, trace: _Trace | None = None) -> None:
+    def __init__(self, text: str = "", picture: Plot | None = None, *, trace: _FailedCalls | None = None) -> None:
         super().__init__(text)
         self.picture = picture
         self.trace = trace
@@ -81,7 +81,7 @@ class Result:
     text: str
     picture: Plot | None = None
     printed: str = field(default="", kw_only=True)
-    _trace: _Trace | None = field(default=None, kw_only=True)
+    _trace: _FailedCalls | None = field(default=None, kw_only=True)
     _has_server_failed: bool = field(default=False, kw_only=True)
 
     @property

@@ -37,7 +37,7 @@ def stopping_endless(answers: Iterable[object]) -> Iterator[None]:
         return
     began = time.monotonic()
     left, interval = signal.setitimer(signal.ITIMER_REAL, 0)  # the caller may have an alarm of its own
-    handler = signal.signal(signal.SIGALRM, _Watch(codes).look)
+    handler = signal.signal(signal.SIGALRM, _CallTimer(codes).look)
     signal.setitimer(signal.ITIMER_REAL, TICK_SECONDS, TICK_SECONDS)
     try:
         yield
@@ -48,7 +48,7 @@ def stopping_endless(answers: Iterable[object]) -> Iterator[None]:
             signal.setitimer(signal.ITIMER_REAL, max(left - (time.monotonic() - began), TICK_SECONDS), interval)
 
 
-class _Watch:
+class _CallTimer:
     """Remembers since when the current call of the reader's function has been on the stack."""
 
     def __init__(self, codes: Collection[CodeType]) -> None:

@@ -25,7 +25,7 @@ ATTEMPTS = 3
 MOST_CALLS = 12
 
 
-class Trial:
+class CheckCase:
     """``description``: for the line of progress. The calls of the ``watched`` clients become steps."""
 
     def __init__(self, description: str, watched: Iterable[Client] = ()) -> None:

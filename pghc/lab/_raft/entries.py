@@ -9,18 +9,18 @@ from typing import NamedTuple
 BLANK = "no-op"
 
 
-class Entry(NamedTuple):
+class RaftEntry(NamedTuple):
     term: int
     request: str
 
 
-Log = tuple[Entry, ...]
+Log = tuple[RaftEntry, ...]
 
 #: Takes the place of an entry in a snapshot, if no server was seen with it.
-IN_SNAPSHOT = Entry(0, "")
+IN_SNAPSHOT = RaftEntry(0, "")
 
 
-def lacks(log: Log, position: int, entry: Entry) -> bool:
+def lacks(log: Log, position: int, entry: RaftEntry) -> bool:
     """Whether ``log`` certainly does not have this entry at this position, which counts from 1."""
     if len(log) < position:
         return True

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.patches import Patch, Rectangle
 
-from pghc.lab._raft.entries import Entry
+from pghc.lab._raft.entries import RaftEntry
 from pghc.lab._raft.moments import Moment, Shown
 from pghc.lab.colours import GREY, INK, RED
 from pghc.lab.plots._marks import legend_below
@@ -153,7 +153,7 @@ def _name(axes: Axes, left: float, row: int, server: Shown) -> None:
     axes.text(left, row + 0.08, server.state, fontsize=7, va="top", color=INK if leads else "#666666")
 
 
-def _box(axes: Axes, index: int, row: int, entry: Entry, *, committed: bool) -> None:
+def _box(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed: bool) -> None:
     if not entry.request:
         axes.text(index + 0.5, row, "snap-\nshot", ha="center", va="center", fontsize=7, color="#666666")
         return

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from pghc.lab._raft.entries import Entry, Log, show
+from pghc.lab._raft.entries import Log, RaftEntry, show
 
 
 class Shown(NamedTuple):
@@ -31,7 +31,7 @@ class Moment(NamedTuple):
 
     text: str
     servers: Sequence[Shown]
-    committed: Collection[tuple[int, Entry]]
+    committed: Collection[tuple[int, RaftEntry]]
     message: tuple[int, int] | None = None
     lost: Sequence[tuple[int, int]] = ()
     label: str = ""
@@ -42,7 +42,7 @@ class Moment(NamedTuple):
         return f"{self.text}: {logs}." + (f" {self.damage}." if self.damage else "")
 
 
-def loss(entry: Entry, position: int, leader: Shown) -> str:
+def loss(entry: RaftEntry, position: int, leader: Shown) -> str:
     """The heading of a figure in which ``leader`` lacks a committed entry."""
     committed = f"“{entry.request}” was committed at position {position}"
     return f"{committed}, but {leader.name} leads term {leader.term} without it"

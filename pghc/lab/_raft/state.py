@@ -12,7 +12,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from pghc.lab._raft.attributes import attributes_of
-from pghc.lab._raft.entries import BLANK, IN_SNAPSHOT, Entry, Log
+from pghc.lab._raft.entries import BLANK, IN_SNAPSHOT, Log, RaftEntry
 
 SEQUENCES = (list, tuple, deque)
 _MISSING: Any = object()
@@ -151,7 +151,7 @@ def read_entries(items: list[Any], is_request: Callable[[str], bool]) -> Log | N
         if type(term) is not int:
             return None
         request = _request_in(fields.get("request"), is_request) or _request_in(fields, is_request)
-        entries.append(Entry(term, request or BLANK))
+        entries.append(RaftEntry(term, request or BLANK))
     return tuple(entries)
 
 

@@ -23,7 +23,7 @@ CLOCK = "create table clock (region text primary key, writes int default 0, stam
 COUNTS = (0, 1, 9, 10)
 
 
-class Case(NamedTuple):
+class DeliveryCase(NamedTuple):
     """A write of ``sender`` with ``stamp`` arrives in ``receiver``, which has ``delivered`` so many writes."""
 
     sender: str
@@ -38,9 +38,11 @@ class Case(NamedTuple):
         return [each for each in REGIONS if each != self.sender and self.delivered[each] < self.stamp[each]]
 
 
-def _answer(stamp: tuple[int, int, int], delivered: tuple[int, int, int], remark: str) -> Case:
+def _answer(stamp: tuple[int, int, int], delivered: tuple[int, int, int], remark: str) -> DeliveryCase:
     """Bob's write arrives in Carol's region."""
-    return Case(EU, AP, dict(zip(REGIONS, stamp, strict=True)), dict(zip(REGIONS, delivered, strict=True)), remark)
+    return DeliveryCase(
+        EU, AP, dict(zip(REGIONS, stamp, strict=True)), dict(zip(REGIONS, delivered, strict=True)), remark
+    )
 
 
 STORIES = [
@@ -76,14 +78,14 @@ def causal_delivery(lab: Lab, condition: str) -> str:
     return f"In {len(cases)} cases, your condition holds a write back while a cause is missing, and never longer."
 
 
-def _possible_cases() -> Iterator[Case]:
+def _possible_cases() -> Iterator[DeliveryCase]:
     """Links are FIFO, so the receiver has the sender's earlier writes. It also has all of its own."""
     for sender, receiver, third in permutations(REGIONS):
         for known, here, (own_known, own) in product(COUNTS, COUNTS, [(0, 0), (0, 2), (2, 2)]):
             sent = 1 + own_known
             stamp, delivered = {sender: sent, third: known, receiver: own_known}, {sender: sent - 1, third: here}
             delivered[receiver] = own
-            yield Case(
+            yield DeliveryCase(
                 sender, receiver, _in_order(stamp), _in_order(delivered), "The rule is the same for all regions."
             )
 
@@ -92,7 +94,7 @@ def _in_order(counts: dict[str, int]) -> dict[str, int]:
     return {region: counts[region] for region in REGIONS}
 
 
-def _delivers(connection: Connection, case: Case) -> bool:
+def _delivers(connection: Connection, case: DeliveryCase) -> bool:
     """What the reader's condition says. The stamp of each delivered write names only its own region."""
     fill = """insert into clock
               select key, value::int, case when value <> '0' then jsonb_build_object(key, value::int) end
@@ -103,7 +105,7 @@ def _delivers(connection: Connection, case: Case) -> bool:
     return connection.execute("select may_deliver((%s, %s, %s))", new).fetchall() == [(True,)]
 
 
-def _judge(case: Case, *, delivers: bool) -> None:
+def _judge(case: DeliveryCase, *, delivers: bool) -> None:
     if delivers != bool(case.missing):
         return
     what = (

@@ -21,7 +21,7 @@ from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.numbering_trials import clients_of
 from pghc.lab._course.streaks import Streak, lost_requests
-from pghc.lab._course.trial import Trial, Work, interruptions, with_steps
+from pghc.lab._course.trial import CheckCase, Work, interruptions, with_steps
 from pghc.lab._notebook.time_limits import ends_within, in_thread
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -76,7 +76,7 @@ def _lose_last_payment(lab: Lab, bank: _Bank, payer: str, primary: Client, succe
 class _Scene:
     """Some payments, or a lost disk. A red result shows only the scenes that can explain it."""
 
-    trial: Trial
+    trial: CheckCase
     payers: set[str] = field(default_factory=set)
     can_harm_the_log: bool = False  # a session has expired with its nodes, or `restore` has changed ZooKeeper
 
@@ -96,7 +96,7 @@ class _Bank:
         self._scenes: list[_Scene] = []
 
     @property
-    def trial(self) -> Trial:
+    def trial(self) -> CheckCase:
         return self._scenes[-1].trial
 
     def rows(self) -> list[str]:
@@ -166,7 +166,7 @@ class _Bank:
         self._examine()
 
     def _begin(self, description: str, *clients: Client) -> None:
-        self._scenes.append(_Scene(Trial(description, clients)))
+        self._scenes.append(_Scene(CheckCase(description, clients)))
 
     def _payment(self, client: Client, payer: str) -> Work:
         def attempt() -> None:

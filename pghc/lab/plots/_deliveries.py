@@ -27,7 +27,7 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
     panels = plot.subplots(len(runs), 2, squeeze=False, width_ratios=[3.6, 1])
     findings = []
     for (diagram, table), (name, writes) in zip(panels, runs.items(), strict=True):
-        run = _Run(regions, reader, writes)
+        run = _DeliveryRun(regions, reader, writes)
         run.draw_diagram(diagram)
         run.draw_table(table)
         diagram.set_title(f"{name}: {run.finding()}", loc="left", fontsize=11, color=RED if run.early else INK)
@@ -39,7 +39,7 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
     return plot.state(f"The order of delivery in {reader}", "\n".join(findings))
 
 
-class _Run:
+class _DeliveryRun:
     """``writes`` are in the order in which they were made, and are numbered in that order."""
 
     def __init__(self, regions: Sequence[str], reader: str, writes: Sequence[Message]) -> None:

@@ -38,7 +38,7 @@ class WrongOrder(NamedTuple):
     cross: Position
 
 
-class Diagram(NamedTuple):
+class HappensBeforeDiagram(NamedTuple):
     """The contents of a happens-before figure. x is the column, and y is 0 for the first lane and -1 for the second."""
 
     edges: list[Edge]
@@ -53,7 +53,7 @@ def lay_out(
     lanes: Sequence[str],
     events: Sequence[tuple[str, str]],
     wrong: Sequence[tuple[str, str]] = (),
-) -> Diagram:
+) -> HappensBeforeDiagram:
     """The diagram of a happens-before graph. ``events`` and ``wrong`` are as in `happens_before`."""
     columns = _columns(graph)
     lane_of = dict(events)
@@ -71,7 +71,7 @@ def lay_out(
         is_wrong = any(name in pair for pair in wrong)
         has_label_above = not _has_arrow_above(graph, name, positions)
         placed.append(Event(name, at, lane_indexes[name], is_wrong, has_label_above))
-    return Diagram(
+    return HappensBeforeDiagram(
         edges=edges,
         wrong_orders=[_wrong_order(positions[earlier], positions[later]) for earlier, later in wrong],
         events=placed,

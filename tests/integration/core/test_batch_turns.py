@@ -60,7 +60,9 @@ def answers(writer, *queries):
 
 def test_the_next_caller_fills_the_number_of_a_lost_connection_without_waiting(db, monkeypatch):
     def lose(connection):
-        monkeypatch.setattr("pghc.core._guards.guard.Guard.waits_in_vain", Mock(side_effect=AssertionError("it waits")))
+        monkeypatch.setattr(
+            "pghc.core._guards.guard.TransactionGuard.waits_in_vain", Mock(side_effect=AssertionError("it waits"))
+        )
         connection.close()
 
     before, _, after = one_batch(new_writer(db), [end, lose, end])

@@ -39,7 +39,7 @@ def kill_change_schema(db, operator):
     with pytest.MonkeyPatch.context() as patch:
 
         def die_silently(_):
-            patch.setattr(change.Node, "run", die)
+            patch.setattr(change.ChangeTarget, "run", die)
             die()
 
         patch.setattr(change, "_last_entries", die_silently)

@@ -227,12 +227,12 @@ def test_a_migration_keeps_its_time_out_although_the_server_does_not(expendable,
 
 def make_fail(monkeypatch, node_id, words):
     """On that primary, each statement of change_schema() with these words fails."""
-    run = change.Node.run
+    run = change.ChangeTarget.run
 
     def failing(node, statement):
         return run(node, "select 1 / 0" if node.name == node_id and words in statement else statement)
 
-    monkeypatch.setattr(change.Node, "run", failing)
+    monkeypatch.setattr(change.ChangeTarget, "run", failing)
 
 
 def test_a_migration_closes_a_connection_whose_later_writes_would_not_replicate(expendable, monkeypatch):
@@ -344,14 +344,14 @@ def test_a_migration_reports_a_writer_that_was_quicker_than_the_refresh(operator
 
 
 def test_a_migration_that_is_interrupted_between_its_commits_says_how_far_it_came(operator, monkeypatch):
-    run = change.Node.run
+    run = change.ChangeTarget.run
 
     def interrupted(node, statement):
         if (node.name, statement) == (EU, "commit"):
             raise KeyboardInterrupt
         return run(node, statement)
 
-    monkeypatch.setattr(change.Node, "run", interrupted)
+    monkeypatch.setattr(change.ChangeTarget, "run", interrupted)
     with pytest.raises(KeyboardInterrupt, match="interrupted on eu-west, and succeeded on us-east"):
         change_schema(operator.primaries, "select")
 

@@ -65,6 +65,6 @@ def test_a_migration_that_breaks_a_deferred_constraint_is_refused_before_any_com
 
 
 def test_a_table_that_others_were_writing_in_every_region_is_not_overwritten():
-    after = [{"book": schemas.Table(1, digest)} for digest in "abc"]
+    after = [{"book": schemas.TableDigest(1, digest)} for digest in "abc"]
     assert schemas._was_equal("book", [{1: "same"}] * 3, after)
     assert not schemas._was_equal("book", [{1: None}] * 3, after)

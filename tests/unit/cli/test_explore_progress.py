@@ -3,14 +3,14 @@
 from rich.console import Console
 from rich.progress import Progress
 
-from pghc.cli._explore import _Status
-from pghc.explore._model.evidence import Trial
+from pghc.cli._explore import _StageProgress
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.transaction import Transaction
 
 
 def test_the_bar_keeps_growing_after_the_first_rows():
     bar = Progress(disable=True)
-    status = _Status(bar, bar.add_task("exploring"), stages=3)
+    status = _StageProgress(bar, bar.add_task("exploring"), stages=3)
     shares = []
     for name, parts in [("first rows", 2), ("searching", 1), ("later states", 2)]:
         status.stage(name, parts)
@@ -25,9 +25,9 @@ def test_the_bar_keeps_growing_after_the_first_rows():
 
 def test_another_start_state_prints_only_a_new_finding():
     bar = Progress(console=Console(record=True), disable=True)
-    status = _Status(bar, bar.add_task("exploring"), stages=1)
+    status = _StageProgress(bar, bar.add_task("exploring"), stages=1)
     for finding in ("reader", "reader", "differ"):
-        status.finds(Trial([Transaction("[buy]"), Transaction("pay")]), finding)
+        status.finds(PlayedGroup([Transaction("[buy]"), Transaction("pay")]), finding)
     assert bar.console.export_text().splitlines() == [
         "Found: [buy] + pay: a reader is misled",
         "Found: [buy] + pay: regions differ",

@@ -2,12 +2,12 @@
 
 import pytest
 
-from pghc.core._guards.line import Line, Place
+from pghc.core._guards.line import Place, WaitingLine
 
 
 def line_of(*waited, next_turn_is_long=False):
     """A line with a timeout of 100 s, and its places, which have waited for so many seconds."""
-    line, places = Line(100, lambda: next_turn_is_long, pytest.fail), []
+    line, places = WaitingLine(100, lambda: next_turn_is_long, pytest.fail), []
     for seconds in waited:
         places.append(place := Place())
         place.came -= seconds

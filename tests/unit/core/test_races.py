@@ -102,7 +102,7 @@ def test_a_writer_shows_that_it_lives_before_it_asks_for_its_number(monkeypatch)
     monkeypatch.setattr(guard, "claim", steps.claim)
     monkeypatch.setattr(guard, "Tables", Mock())
     servers = Mock(sequencer=steps, deadline=time.monotonic() + 60, begin=lambda _: Mock(last=START))
-    checked = guard.Guard(servers, Limits(60, 1, 5, 0), None, Mock())
+    checked = guard.TransactionGuard(servers, Limits(60, 1, 5, 0), None, Mock())
     checked.check()
     Writer(steps, US, Mock())._take(checked)
     assert [name for name, _, _ in steps.mock_calls] == ["announce", "take", "claim"]
@@ -112,7 +112,7 @@ def test_the_time_out_of_a_writer_names_a_number_that_was_forgotten_too_early(mo
     sequencer = Mock(path="/order", last=lambda _: 1, owner=lambda *_: None)
     monkeypatch.setattr(guard, "Tables", Mock())
     servers = Mock(sequencer=sequencer, deadline=time.monotonic(), begin=lambda _: Mock(last=START))
-    expired = guard.Guard(servers, Limits(60, 1, 5, 0), None, Mock())
+    expired = guard.TransactionGuard(servers, Limits(60, 1, 5, 0), None, Mock())
     with pytest.raises(TimeoutError, match=r"entry 1 .*/order lacks this number"):
         Writer(sequencer, US, Mock())._fill(expired, START)
 

@@ -26,7 +26,7 @@ def living_session():
 
 @pytest.fixture
 def open_session(monkeypatch):
-    monkeypatch.setattr("pghc.core._guards.baton.Session", opener := Mock(return_value=living_session()))
+    monkeypatch.setattr("pghc.core._guards.baton.WriterSession", opener := Mock(return_value=living_session()))
     monkeypatch.setattr(BatchGuard, "check", Mock())
     monkeypatch.setattr("pghc.core._guards.line.OVERDUE_SECONDS", 60)  # a stall of the machine must not end a turn
     return opener
@@ -85,7 +85,7 @@ def test_a_batch_that_still_waits_for_earlier_entries_keeps_all_its_numbers():
 
 
 def test_a_caller_whose_time_is_nearly_over_takes_no_numbers_for_the_others(session, monkeypatch):
-    monkeypatch.setattr("pghc.core._guards.guard.Guard.before_taking", Mock())
+    monkeypatch.setattr("pghc.core._guards.guard.TransactionGuard.before_taking", Mock())
     with new_turns().wait_in_line() as guard:
         guard.seconds_left = lambda: 0.5
         guard.before_taking(Mock())  # alone, it may try
@@ -114,7 +114,7 @@ def test_a_caller_who_gets_no_turn_is_told_for_which_entry_the_line_waits(sessio
 
 
 def test_a_caller_has_little_patience_with_an_entry_for_which_the_line_has_waited_long(session, monkeypatch):
-    monkeypatch.setattr("pghc.core._guards.guard.Guard.waits_in_vain", wait := Mock())
+    monkeypatch.setattr("pghc.core._guards.guard.TransactionGuard.waits_in_vain", wait := Mock())
     turns = new_turns(timeout=80)
     with turns.wait_in_line() as first:
         first.waits_in_vain(START, patience=100)

@@ -18,7 +18,7 @@ from pghc.cluster import topologies
 from pghc.cluster.wan import LinkStatus
 from pghc.errors import BadInput, Unavailable
 from pghc.lab._course import endless_loops
-from pghc.lab._raft.processes.process import Process
+from pghc.lab._raft.processes.process import ServerProcess
 from pghc.lab._raft.processes.servers import Servers, pack
 from pghc.plumbing._lifetime import polls
 from tests.helpers import ROOT
@@ -389,8 +389,10 @@ LATE_IN_US_EAST = f"""
 
 def test_the_first_leader_still_wins_after_another_server_has_won_before_it(monkeypatch: pytest.MonkeyPatch) -> None:
     names = lesson(ON_ENTRIES, LATE_IN_US_EAST)
-    ring, rings = Process.ring, count()
-    monkeypatch.setattr(Process, "ring", lambda process: next(rings) and ring(process))  # the first one is too late
+    ring, rings = ServerProcess.ring, count()
+    monkeypatch.setattr(
+        ServerProcess, "ring", lambda process: next(rings) and ring(process)
+    )  # the first one is too late
     with checks.raft_servers(lab_of_links(), names["Server"], names["rules"]) as servers:
         assert servers.leader() == "us-east"
 

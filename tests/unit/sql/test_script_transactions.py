@@ -11,7 +11,7 @@ from pghc.errors import BadInput
 def sent(source):
     """The statements that psql gets for a migration."""
     inputs = []
-    session = loader.Session(SimpleNamespace(send=inputs.extend), "app", "here")
+    session = loader.PsqlSession(SimpleNamespace(send=inputs.extend), "app", "here")
     session.run(scripts.read(source), in_transaction=True)
     return [each.removesuffix("\n\\g") for each in inputs[1:-1] if each]
 

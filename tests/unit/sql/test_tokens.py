@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from pghc._sql.tokens import Kind, tokens
+from pghc._sql.tokens import TokenKind, tokens
 
 
 def read(text):
@@ -15,27 +15,27 @@ def read(text):
     "string", ["'it''s é'", r"E'it\'s \u00e9'", r"e'\151t''s\x20é'", r"U&'it''s \00e9'", r"u&'it''s \+0000e9'"]
 )
 def test_a_string_has_the_same_content_in_each_form(string):
-    assert read(string) == [(Kind.STRING, "it's é")]
+    assert read(string) == [(TokenKind.STRING, "it's é")]
 
 
 def test_each_kind_of_token_is_known():
     assert read("""Sum(a$1."B""c")<-1.5e3 /* x /* ' */ */ $2::int ->>$f$ $$ ' $f$--end""") == [
-        (Kind.WORD, "sum"),
-        (Kind.SYMBOL, "("),
-        (Kind.WORD, "a$1"),
-        (Kind.SYMBOL, "."),
-        (Kind.NAME, 'B"c'),
-        (Kind.SYMBOL, ")"),
-        (Kind.SYMBOL, "<"),
-        (Kind.SYMBOL, "-"),
-        (Kind.NUMBER, "1.5e3"),
-        (Kind.COMMENT, " x /* ' */ "),
-        (Kind.PARAMETER, "$2"),
-        (Kind.SYMBOL, "::"),
-        (Kind.WORD, "int"),
-        (Kind.SYMBOL, "->>"),
-        (Kind.BODY, " $$ ' "),
-        (Kind.COMMENT, "end"),
+        (TokenKind.WORD, "sum"),
+        (TokenKind.SYMBOL, "("),
+        (TokenKind.WORD, "a$1"),
+        (TokenKind.SYMBOL, "."),
+        (TokenKind.NAME, 'B"c'),
+        (TokenKind.SYMBOL, ")"),
+        (TokenKind.SYMBOL, "<"),
+        (TokenKind.SYMBOL, "-"),
+        (TokenKind.NUMBER, "1.5e3"),
+        (TokenKind.COMMENT, " x /* ' */ "),
+        (TokenKind.PARAMETER, "$2"),
+        (TokenKind.SYMBOL, "::"),
+        (TokenKind.WORD, "int"),
+        (TokenKind.SYMBOL, "->>"),
+        (TokenKind.BODY, " $$ ' "),
+        (TokenKind.COMMENT, "end"),
     ]
 
 

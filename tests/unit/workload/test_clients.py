@@ -285,7 +285,9 @@ def test_a_region_has_moved_also_by_what_came_before_its_turn_and_of_a_silent_on
     stood: chains.State = (7, 7, "7", None, 0)
     now = {"us-east": stood, "eu-west": state}
     reader = SimpleNamespace(close=lambda: None)
-    monkeypatch.setattr(chains, "_Watched", lambda view: SimpleNamespace(reader=reader, look=lambda: now[view.region]))
+    monkeypatch.setattr(
+        chains, "_WatchedPrimary", lambda view: SimpleNamespace(reader=reader, look=lambda: now[view.region])
+    )
     assert not chains.have_moved(VIEWS, chains.Settled(0, {}, (stood, None))), "of which nothing had been made anyway"
     assert chains.have_moved(VIEWS, chains.Settled(0, {}, (stood, stood)))
 
@@ -317,7 +319,7 @@ def caught_up(monkeypatch: pytest.MonkeyPatch, *scripts: Callable[[int], int | N
         def unconfirmed(self) -> list[str]:
             return []
 
-    monkeypatch.setattr(chains, "_Watched", Stands)
+    monkeypatch.setattr(chains, "_WatchedPrimary", Stands)
     monkeypatch.setattr(chains, "_disagree", lambda _readers: False)
     monkeypatch.setattr(chains, "time", SimpleNamespace(monotonic=lambda: clock[0], sleep=sleep))
     settled = chains.catch_up(VIEWS[: len(scripts)], limit=0.3, still=10, by_log=True)
@@ -393,7 +395,7 @@ def test_who_takes_the_place_of_a_killed_client_is_told_that_the_run_has_ended(m
         return made[-1]
 
     monkeypatch.setattr(processes, "started", lambda *_: nullcontext())
-    monkeypatch.setattr(processes, "_Process", process)
+    monkeypatch.setattr(processes, "_ClientProcess", process)
     with processes.ClientProcesses([Job(VIEW, "causal", 1, 30.0, 0.0, 5.0, None, 0, 0)]) as crew:
         crew.go()
         crew.end()

@@ -7,15 +7,15 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 
 from pghc.explore._checker.ignored_columns import hidden, without
-from pghc.explore._model.evidence import Observations, Probe, Request
+from pghc.explore._model.evidence import Probe, Request, UnrepeatableWork
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row, tables_in
+from pghc.explore._model.rows import TableRow, tables_in
 from pghc.explore._model.times_and_uuids import shows_day_or_time
 from pghc.explore._model.values import IGNORED, Column, Field, Value
 from pghc.explore._model.warning import Caveat, Sign, WarningKind
 
 
-def warnings(seen: Observations, ignored: Collection[Column]) -> Iterator[Caveat]:
+def warnings(seen: UnrepeatableWork, ignored: Collection[Column]) -> Iterator[Caveat]:
     written: set[str] = set()
     for operation, requests in seen.requests.items():
         most: list[set[str]] = []
@@ -50,7 +50,7 @@ def warnings(seen: Observations, ignored: Collection[Column]) -> Iterator[Caveat
                 break
 
 
-def _read_by_first_requests(seen: Observations) -> frozenset[str]:
+def _read_by_first_requests(seen: UnrepeatableWork) -> frozenset[str]:
     """What a new server reads in its first request, whichever operation that is, belongs to its start."""
     by_operation = {}
     for operation, requests in seen.requests.items():
@@ -60,7 +60,7 @@ def _read_by_first_requests(seen: Observations) -> frozenset[str]:
     return frozenset.intersection(*by_operation.values()) if len(by_operation) > 1 else frozenset()
 
 
-def _is_read_by_all(seen: Observations, table: str) -> bool:
+def _is_read_by_all(seen: UnrepeatableWork, table: str) -> bool:
     """Then no operation seems to rely on a copy. For example, every request looks up its user."""
     return all(request.scanned is None or table in request.scanned for request in chain(*seen.requests.values()))
 
@@ -90,7 +90,7 @@ def _differences(probe: Probe, ignored: Collection[Column]) -> Iterator[tuple[Si
 def _cells(effect: Effect, ignored: Collection[Column]) -> set[tuple[Field, Value]]:
     """Without times, which may be rounded to a minute."""
     cells = set()
-    for where, value in chain(effect.fields(), *map(Row.fields, effect.removed)):
+    for where, value in chain(effect.fields(), *map(TableRow.fields, effect.removed)):
         if hidden(ignored, where, value) != IGNORED and not shows_day_or_time(value):
             cells.add((where, value))
     return cells

@@ -8,14 +8,14 @@ from collections.abc import Iterator, Sequence
 from pghc.explore._checker.serializability import Check
 from pghc.explore._checker.warnings.behaviour import Behaviour
 from pghc.explore._model import sql_text
-from pghc.explore._model.evidence import Evidence
+from pghc.explore._model.evidence import SearchEvidence
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row, net
+from pghc.explore._model.rows import TableRow, net
 from pghc.explore._model.schema import Schema
-from pghc.explore._model.warning import Caveat, Note, Sign, WarningKind, Work
+from pghc.explore._model.warning import Caveat, Note, OperationWrites, Sign, WarningKind
 
 
-def warnings(behaviours: Sequence[Behaviour], evidence: Evidence) -> list[Caveat]:
+def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> list[Caveat]:
     found: list[Caveat] = []
     for behaviour in behaviours:
         found += _parameters(behaviour)
@@ -49,7 +49,7 @@ def _is_safe_with_equal_values(check: Check) -> bool:
     ):
         return False
     for verdict in check.verdicts:
-        updated: Counter[Row] = Counter()
+        updated: Counter[TableRow] = Counter()
         for effect in verdict.run.effects.values():
             changes = net(effect.changes)
             updated.update(new for old, new in effect.updates.values() if (old, -1) in changes)
@@ -123,12 +123,12 @@ def _unlike_clients(behaviour: Behaviour) -> Iterator[Caveat]:
         yield Caveat(WarningKind.CLIENT, behaviour.name, Sign.CLIENTS_HAVE_OWN_ROWS, tables)
 
 
-def _work(client: int, effect: Effect) -> Work:
+def _work(client: int, effect: Effect) -> OperationWrites:
     tables = {row.table.name for row, _ in effect.changes if not row.is_ignored}
-    return Work(client, effect.failed, () if effect.failed else tuple(sorted(tables)))
+    return OperationWrites(client, effect.failed, () if effect.failed else tuple(sorted(tables)))
 
 
-def _replaced(effect: Effect) -> set[Row]:
+def _replaced(effect: Effect) -> set[TableRow]:
     """The identities of the first rows that it has updated or deleted."""
     return {row.identity for row, count in net(effect.changes) if count < 0}
 

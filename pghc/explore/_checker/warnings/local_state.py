@@ -10,9 +10,9 @@ from itertools import chain
 from pghc.explore._checker.present_time import is_coarse_present
 from pghc.explore._checker.warnings.behaviour import Behaviour
 from pghc.explore._model import sql_text
-from pghc.explore._model.evidence import Evidence
+from pghc.explore._model.evidence import SearchEvidence
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schema import Table
 from pghc.explore._model.times_and_uuids import STAMP_IN_A_KEY, shows_seconds, stamps_in
 from pghc.explore._model.values import Column, Field, Value
@@ -24,7 +24,7 @@ _COUNTER = re.compile(
 )
 
 
-def warnings(behaviours: Sequence[Behaviour], evidence: Evidence) -> Iterator[Caveat]:
+def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> Iterator[Caveat]:
     schema = evidence.schema
     for table in sorted(set[str]().union(*(behaviour.writes for behaviour in behaviours))):
         if checks := [
@@ -58,7 +58,7 @@ def _time_keys(behaviours: Sequence[Behaviour], numbered: Collection[Column]) ->
         yield Caveat(WarningKind.TIME_KEY, table, items=columns)
 
 
-def _keys_with_a_time(effect: Effect) -> set[Row]:
+def _keys_with_a_time(effect: Effect) -> set[TableRow]:
     """The unique keys of its new rows that hold the present in whole milliseconds, each without that time."""
     new = effect.new_values()
 
@@ -68,16 +68,16 @@ def _keys_with_a_time(effect: Effect) -> set[Row]:
     def unless_coarse(match: re.Match[str]) -> str:
         return "" if any(is_coarse_present(stamp, effect.clock) for stamp in stamps_in(match[0])) else match[0]
 
-    keys: set[Row] = set()
+    keys: set[TableRow] = set()
     for row in effect.added:
         for columns in row.table.unique:
-            key = Row(Table(row.table.name, columns), tuple(map(row.cells.get, columns)))
+            key = TableRow(Table(row.table.name, columns), tuple(map(row.cells.get, columns)))
             if (rest := key.rewritten(without_time)) != key:
                 keys.add(rest)
     return keys
 
 
-def _sorted_numbers(behaviour: Behaviour, evidence: Evidence) -> dict[Column, str]:
+def _sorted_numbers(behaviour: Behaviour, evidence: SearchEvidence) -> dict[Column, str]:
     """Each column with a statement."""
     columns = {}
     for statement in sorted(behaviour.sql):
@@ -87,7 +87,7 @@ def _sorted_numbers(behaviour: Behaviour, evidence: Evidence) -> dict[Column, st
     return columns
 
 
-def _relies_on_order(statement: str, row: Row, column: str, definitions: sql_text.Definitions) -> bool:
+def _relies_on_order(statement: str, row: TableRow, column: str, definitions: sql_text.Definitions) -> bool:
     """``order by id desc limit 1`` relies on the order of id. In ``order by created_at, id`` it only breaks ties."""
     context = sql_text.reached([statement], definitions)
     has_one_row = any(key and set(key) <= sql_text.looked_up(statement) for key in row.table.unique)

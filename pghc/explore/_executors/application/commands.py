@@ -18,10 +18,10 @@ from pghc.errors import BadInput, raised
 from pghc.explore._executors import answers
 from pghc.explore._executors.application import processes
 from pghc.explore._executors.application.http_status import Curl
-from pghc.explore._executors.application.processes import Command, Folder
+from pghc.explore._executors.application.processes import Folder, ShellCommand
 from pghc.explore._executors.contract import Crashed, TooSlow
 from pghc.explore._executors.environment import in_our_process, users_variables
-from pghc.explore._input.config import Settings
+from pghc.explore._input.config import ExploreSettings
 from pghc.explore._model.history import Effect
 from pghc.explore._model.transaction import Operation
 from pghc.explore._model.values import Field, Value
@@ -45,7 +45,7 @@ _FOR_ASYNCPG = (
 
 
 @contextmanager
-def opened(settings: Settings, scratch: Scratch) -> Iterator[Application]:
+def opened(settings: ExploreSettings, scratch: Scratch) -> Iterator[Application]:
     """The application, of which nothing runs yet. Nothing of it outlives the block."""
     with ExitStack() as stack:
         application = Application(settings, scratch, stack.enter_context(processes.guarded()))
@@ -59,13 +59,13 @@ def opened(settings: Settings, scratch: Scratch) -> Iterator[Application]:
 class Application:
     """All methods raise `BadInput`, with the output of the command and of the server."""
 
-    def __init__(self, settings: Settings, scratch: Scratch, folder: Folder) -> None:
+    def __init__(self, settings: ExploreSettings, scratch: Scratch, folder: Folder) -> None:
         self.settings = settings
         self.timeout = scratch.timeout
         self._folder = folder
         self._port = free_port()
-        self._server: Command | None = None
-        self._command: Command | None = None
+        self._server: ShellCommand | None = None
+        self._command: ShellCommand | None = None
         # All functions share one thread and one event loop, because their connections belong to these
         self._worker, self._loop = Worker("operation"), asyncio.Runner()
         address = f"{LOOPBACK}:{scratch.server.port}"
@@ -123,7 +123,7 @@ class Application:
         if self.settings.serve is None:
             return
         self._command = None
-        self._server = serve = Command(
+        self._server = serve = ShellCommand(
             self.settings.serve, self._folder, self.settings.folder, self.variables, "serve", has_input=True
         )
         seconds = SET_UP_FACTOR * self.timeout
@@ -177,7 +177,9 @@ class Application:
         return BadInput(what, remedy + outputs)
 
     def _shell(self, what: str, text: str, seconds: float, more: dict[str, str], most_bytes: int | None) -> int:
-        self._command = command = Command(text, self._folder, self.settings.folder, self.variables | more, "command")
+        self._command = command = ShellCommand(
+            text, self._folder, self.settings.folder, self.variables | more, "command"
+        )
         deadline = time.monotonic() + seconds
         while True:
             code = command.exit_code(min(seconds, 0.1))

@@ -42,7 +42,7 @@ class Folder:
 
 @contextmanager
 def guarded() -> Iterator[Folder]:
-    """A new folder. At the end it is removed, and every `Command` of it is ended."""
+    """A new folder. At the end it is removed, and every `ShellCommand` of it is ended."""
     with guarded_folder("pghc-application-", None, __name__, lambda path: _remove(Folder(path))) as path:
         folder = Folder(path)
         folder.scratch.mkdir()
@@ -50,7 +50,7 @@ def guarded() -> Iterator[Folder]:
         yield folder
 
 
-class Command:
+class ShellCommand:
     """A started shell command. ``variables`` must name the folder's ``SCRATCH``, by which its daemons are found.
 
     It writes to files, because a child in the background would keep a pipe open.

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pghc.explore._executors.application.commands import Application
-from pghc.explore._executors.application.statement_log import Activity
+from pghc.explore._executors.application.statement_log import LoggedActivity
 from pghc.explore._executors.contract import Unreplicated, add_a_key, kind_of_ddl
 from pghc.explore._postgres.catalog import Catalog
 from pghc.plumbing.connections import BoundedConnection
@@ -23,7 +23,7 @@ _FOREIGN_TABLES = "select relname::text from pg_class where relkind = 'f'"
 _NO_REPLICA_IDENTITY = "because it does not have a replica identity"
 
 
-class Guard:
+class ApplicationGuard:
     """All methods raise `BadInput`."""
 
     def __init__(self, admin: BoundedConnection, application: Application, catalog: Catalog) -> None:
@@ -33,7 +33,7 @@ class Guard:
         self._foreign_tables = {name for (name,) in admin.execute(_FOREIGN_TABLES)}
         ((self._ddl, self._large_objects),) = admin.execute(_UNREPLICATED)
 
-    def check(self, what: str, seen: Activity) -> None:
+    def check(self, what: str, seen: LoggedActivity) -> None:
         """``what``: the operation that has just run."""
         ((ddl, large_objects),) = self._admin.execute(_UNREPLICATED)
         uses = {

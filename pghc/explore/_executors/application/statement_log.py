@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pghc.explore._model.schema import Schema
-from pghc.explore._postgres.server_log import Message, ServerLog
+from pghc.explore._postgres.server_log import LogMessage, ServerLog
 
 #: The settings of the workbench that make this log.
 SETTINGS = {
@@ -34,7 +34,7 @@ _PLAN = re.compile(r"duration: \S+ ms  plan:\n(.*)", re.DOTALL)
 
 
 @dataclass
-class Activity:
+class LoggedActivity:
     """``scanned`` and ``targets``: tables. A statement that fails has no plan.
 
     ``uses``: how often the plans name each of these tables. ``relations``: all names in the plans.
@@ -58,15 +58,15 @@ class StatementLog:
             for _, name in aliases:
                 self._tables[name].add(table)
 
-    def take(self) -> Activity:
+    def take(self) -> LoggedActivity:
         """What the application has done since the last call."""
         return self._activity(self._log.take())
 
-    def peek(self) -> Activity:
+    def peek(self) -> LoggedActivity:
         return self._activity(self._log.messages())
 
-    def _activity(self, messages: Iterable[Message]) -> Activity:
-        activity = Activity()
+    def _activity(self, messages: Iterable[LogMessage]) -> LoggedActivity:
+        activity = LoggedActivity()
         for process, level, text, _ in messages:
             if process != "client backend":
                 continue
@@ -80,7 +80,7 @@ class StatementLog:
                     self._add_tables(explained["Plan"], explained.get("Query Text", ""), activity)
         return activity
 
-    def _add_tables(self, node: dict[str, Any], query: str, activity: Activity) -> None:
+    def _add_tables(self, node: dict[str, Any], query: str, activity: LoggedActivity) -> None:
         if name := node.get("Relation Name"):
             (activity.targets if node["Node Type"] == "ModifyTable" else activity.scanned).update(self._tables[name])
             activity.uses.update(self._tables[name])

@@ -21,19 +21,19 @@ from pghc.errors import BadInput, ClusterError
 from pghc.explore._executors.application import quiescence, refusals, statement_log
 from pghc.explore._executors.application.commands import Application
 from pghc.explore._executors.application.quiescence import BackgroundWork, Uses
-from pghc.explore._executors.application.statement_log import Activity, StatementLog
+from pghc.explore._executors.application.statement_log import LoggedActivity, StatementLog
 from pghc.explore._executors.application.wal import WalReader
 from pghc.explore._executors.contract import completed, now, with_hidden_sql
 from pghc.explore._model import sql_text
-from pghc.explore._model.evidence import Observations, Request
-from pghc.explore._model.history import Clock, Effect, ReadSet
+from pghc.explore._model.evidence import Request, UnrepeatableWork
+from pghc.explore._model.history import Effect, ReadSet, TransactionTimes
 from pghc.explore._model.rows import FIRST_ROWS, StartState, net, net_in_order, tables_in
-from pghc.explore._model.schema import Position
+from pghc.explore._model.schema import SequencePosition
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._postgres import row_sql
 from pghc.explore._postgres.catalog import Catalog
-from pghc.explore._postgres.database import RUNS_PER_VACUUM, Database
-from pghc.explore._postgres.pgoutput import Decoder, Write
+from pghc.explore._postgres.database import RUNS_PER_VACUUM, ScratchDatabase
+from pghc.explore._postgres.pgoutput import Decoder, RowChange
 from pghc.explore._postgres.server_log import ServerLog
 from pghc.explore._postgres.template import OWNER, SCHEMA, Scratch
 from pghc.explore._wording import printable
@@ -49,7 +49,7 @@ def opened(application: Application, scratch: Scratch, catalog: Catalog) -> Iter
     _check_contrib(scratch)
     scratch.copy(SCHEMA, {})
     with closing(scratch.connect(SCHEMA)) as admin, closing(scratch.connect(SCHEMA)) as decoding:
-        database = Database(SCHEMA, admin, catalog)
+        database = ScratchDatabase(SCHEMA, admin, catalog)
         admin.execute("select set_config('lock_timeout', %s, false)", [f"{scratch.timeout:.3f}s"])
         admin.execute("alter function _explore.note set auto_explain.log_min_duration = -1")
         _give_settings(scratch)
@@ -86,7 +86,7 @@ def _give_settings(scratch: Scratch) -> None:
 class ApplicationExecutor:
     """The `Executor` of operations. ``writer``: a connection of the superuser to ``home``, whose writes replicate."""
 
-    def __init__(self, workbench: Workbench, home: Database, writer: BoundedConnection) -> None:
+    def __init__(self, workbench: Workbench, home: ScratchDatabase, writer: BoundedConnection) -> None:
         self.database = workbench.database
         self._workbench = workbench
         self._home = home
@@ -126,20 +126,20 @@ class Workbench:
     """
 
     def __init__(
-        self, application: Application, database: Database, catalog: Catalog, decoder: Decoder, log: Path
+        self, application: Application, database: ScratchDatabase, catalog: Catalog, decoder: Decoder, log: Path
     ) -> None:
         self.application = application
         self.database = database
         self.catalog = catalog
-        self.observations = Observations(password=application.variables["PGPASSWORD"])
+        self.observations = UnrepeatableWork(password=application.variables["PGPASSWORD"])
         #: For the clock of each effect: its writes as replication would send them, and where it has left its sequences.
-        self.sent: dict[Clock, tuple[list[Write], list[Position]]] = {}
+        self.sent: dict[TransactionTimes, tuple[list[RowChange], list[SequencePosition]]] = {}
         self._is_new_server = False
         self.ever_held: set[str] = set()
         self._admin = database.admin
         self._decoder = decoder
         self._wal = WalReader(self._admin, catalog)
-        self._guard = refusals.Guard(self._admin, application, catalog)
+        self._guard = refusals.ApplicationGuard(self._admin, application, catalog)
         self._log = StatementLog(ServerLog(log), catalog.schema)
         self._background = BackgroundWork()
         self._held: frozenset[str] = frozenset()
@@ -175,14 +175,14 @@ class Workbench:
             name, Request(client, [commit.changes for commit in commits], scanned, self._is_new_server), activity
         )
         ended = max([answered, *(commit.ended for commit in commits)])
-        clock = Clock(commits[0].began if commits else began, began, ended)
+        clock = TransactionTimes(commits[0].began if commits else began, began, ended)
         changes = tuple(chain.from_iterable(commit.changes for commit in commits))
         self.sent[clock] = writes, draws
         sequences = frozenset(position.sequence for position in draws)
         return self._with_activity(replace(effect, changes=changes, clock=clock, draws=sequences), activity)
 
     @contextmanager
-    def noting_in(self, others: Observations) -> Iterator[None]:
+    def noting_in(self, others: UnrepeatableWork) -> Iterator[None]:
         """Keep the observations on later states apart, because they must not fail a run."""
         observations, self.observations = self.observations, others
         try:
@@ -239,7 +239,7 @@ class Workbench:
             remedy = "Let each operation end its transaction, and turn timers off."
             raise self.application.refusal("the application holds a lock between two operations", remedy) from None
 
-    def _draws(self, start: StartState) -> list[Position]:
+    def _draws(self, start: StartState) -> list[SequencePosition]:
         positions = self.database.positions(self._wal.used_sequences())
         return [at for at in positions if at != start.position_of(at.sequence, self.catalog.schema)]
 
@@ -252,7 +252,7 @@ class Workbench:
             del uses[table]
         return uses
 
-    def _observe(self, name: str, request: Request, activity: Activity) -> None:
+    def _observe(self, name: str, request: Request, activity: LoggedActivity) -> None:
         self.observations.requests.setdefault(name, []).append(request)
         self.observations.second_databases |= self._wal.second_databases
         self._is_new_server = False
@@ -260,7 +260,7 @@ class Workbench:
             error = f"\nPostgres refused a statement:\n    {printable(activity.errors[-1])}" if activity.errors else ""
             self.observations.outputs[name] = self.application.outputs() + error
 
-    def _with_activity(self, effect: Effect, activity: Activity) -> Effect:
+    def _with_activity(self, effect: Effect, activity: LoggedActivity) -> Effect:
         reads = ReadSet(self._held | activity.scanned, is_complete=not activity.errors)
         targets = frozenset(activity.targets - self._tables_of_timers)
         effect = replace(effect, reads=reads, targets=targets, sql=frozenset(activity.statements))

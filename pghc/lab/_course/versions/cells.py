@@ -15,7 +15,7 @@ from pghc.lab._notebook.extras import current_shell
 _DEFINITION = re.compile(r"^(?:def|class) +(\w+)|^(\w+) *(?::[^=\n]+)?=(?!=)(?! *\w+\(\2\b)", re.MULTILINE)
 
 
-class Origin(NamedTuple):
+class DefinitionOrigin(NamedTuple):
     """It keeps ``value`` alive, so that no other object gets its id. ``cell``: None if the client sends no ids."""
 
     value: object
@@ -25,7 +25,7 @@ class Origin(NamedTuple):
 
 
 #: By the id of their value.
-_origins: dict[int, Origin] = {}
+_origins: dict[int, DefinitionOrigin] = {}
 #: The ids of the values that a failed cell was about to replace.
 _not_replaced: set[int] = set()
 #: By the id of each cell, the text with which it ran last.
@@ -58,9 +58,9 @@ def ends(result: Any) -> None:
             continue
         origin = _origins.get(id(value))
         if id(value) not in older:
-            _origins[id(value)] = Origin(value, name, result.info.cell_id, text)
+            _origins[id(value)] = DefinitionOrigin(value, name, result.info.cell_id, text)
         elif origin and origin.name == name and result.success and not is_notebooks_code:  # an equal constant
-            _origins[id(value)] = Origin(value, name, result.info.cell_id, text)
+            _origins[id(value)] = DefinitionOrigin(value, name, result.info.cell_id, text)
             _not_replaced.discard(id(value))
         elif origin and origin.name == name and origin.text != text:
             _not_replaced.add(id(value))
@@ -83,7 +83,7 @@ def demand_current(value: object) -> None:
     raise BadInput(what, f"Run the cells below `{name}` again, down to this one.")
 
 
-def _has_rival(origin: Origin) -> bool:
+def _has_rival(origin: DefinitionOrigin) -> bool:
     """Without ids of cells, a class is old once another text has made a class of that name which does not extend it."""
     rival = current_shell().user_ns.get(origin.name)
     if origin.cell or not isinstance(origin.value, type) or not isinstance(rival, type) or id(rival) not in _origins:

@@ -1,6 +1,6 @@
 """The process of one server, started with ``python -m``. It calls the lesson's class, one event at a time.
 
-Its parent sends a `Job`, and then orders: ("message", sender, text), ("alarm",) and ("report",). It sends back
+Its parent sends a `ServerJob`, and then orders: ("message", sender, text), ("alarm",) and ("report",). It sends back
 ("message", receiver, text), ("report", state) and ("error", text). It opens no port.
 """
 
@@ -31,7 +31,7 @@ class Code(NamedTuple):
     folders: list[str]
 
 
-class Job(NamedTuple):
+class ServerJob(NamedTuple):
     """``folder``: the disks of all three servers."""
 
     name: str
@@ -43,7 +43,7 @@ class Job(NamedTuple):
 def main() -> None:
     channel = to_parent()
     messages = channel.messages()
-    job = Job(*next(messages))
+    job = ServerJob(*next(messages))
     orders: SimpleQueue[tuple[Any, ...]] = SimpleQueue()
     # In a thread of its own, so that the process also ends with its parent while a rule loops
     listener = threading.Thread(target=_listen, args=(messages, orders, job.folder))
@@ -63,7 +63,7 @@ def _listen(messages: Iterator[Any], orders: SimpleQueue[tuple[Any, ...]], folde
     end_process()
 
 
-def _serve(job: Job, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> None:
+def _serve(job: ServerJob, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> None:
     def network(receiver: str, message: object) -> None:
         channel.send(("message", receiver, json.dumps(message)))
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pghc.errors import BadInput
 from pghc.lab._notebook.time_limits import in_thread
 from pghc.lab._raft.entries import Log
-from pghc.lab._raft.processes.child import Job
+from pghc.lab._raft.processes.child import ServerJob
 from pghc.lab._raft.processes.network import Endpoint, Network
 from pghc.plumbing._lifetime import polls
 from pghc.workload.channel import started
@@ -19,7 +19,7 @@ from pghc.workload.channel import started
 PATIENCE_SECONDS = 45.0
 
 
-class Report(NamedTuple):
+class ServerReport(NamedTuple):
     """What a server says about itself. ``committed``: the entries that it last called so as a leader."""
 
     role: str
@@ -29,13 +29,13 @@ class Report(NamedTuple):
     dropped: int
 
 
-class Process:
+class ServerProcess:
     """One life of a server, from its start until `kill`."""
 
-    def __init__(self, job: Job, network: Network) -> None:
+    def __init__(self, job: ServerJob, network: Network) -> None:
         self._name = job.name
         self._network = network
-        self._reports: SimpleQueue[Report] = SimpleQueue()
+        self._reports: SimpleQueue[ServerReport] = SimpleQueue()
         self._asking = threading.Lock()
         self._life = ExitStack()
         self._channel = self._life.enter_context(started("pghc.lab._raft.processes.child"))
@@ -48,7 +48,7 @@ class Process:
         """Let its alarm go off now."""
         self._channel.send(("alarm",))
 
-    def report(self) -> Report:
+    def report(self) -> ServerReport:
         """Its state after all messages that have reached it."""
         with self._asking:
             self._channel.send(("report",))
@@ -75,7 +75,7 @@ class Process:
                 case ("message", receiver, text):
                     self._network.send(self._name, receiver, text)
                 case ("report", state):
-                    self._reports.put(Report(*state))
+                    self._reports.put(ServerReport(*state))
                 case ("error", text):
                     self.error = text
         self.error = self.error or "has ended"

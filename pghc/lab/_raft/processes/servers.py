@@ -22,12 +22,12 @@ from pghc.lab._course.checking import unwritten
 from pghc.lab._course.versions import newest
 from pghc.lab._course.versions.files import folder_of, own_modules
 from pghc.lab._notebook.time_limits import in_thread
-from pghc.lab._raft.entries import BLANK, IN_SNAPSHOT, Entry, Log, lacks
+from pghc.lab._raft.entries import BLANK, IN_SNAPSHOT, Log, RaftEntry, lacks
 from pghc.lab._raft.moments import Moment, Shown, loss
-from pghc.lab._raft.processes.child import Code, Job
+from pghc.lab._raft.processes.child import Code, ServerJob
 from pghc.lab._raft.processes.client import Client
 from pghc.lab._raft.processes.network import Endpoint, Network
-from pghc.lab._raft.processes.process import PATIENCE_SECONDS, Process, Report
+from pghc.lab._raft.processes.process import PATIENCE_SECONDS, ServerProcess, ServerReport
 from pghc.lab._raft.processes.writers import Writers
 from pghc.lab.database import Database
 from pghc.plumbing._lifetime import polls
@@ -100,14 +100,14 @@ class Servers:
         self._stack = stack
         self._network = Network(able(backend, "partition").links)
         self._threads: list[Future[None]] = []
-        self._processes: dict[str, Process] = {}
-        self._last_words: dict[str, Report] = {}
+        self._processes: dict[str, ServerProcess] = {}
+        self._last_words: dict[str, ServerReport] = {}
         self._cuts = stack.enter_context(ExitStack())
         self._cut_off = ""
         self._client_numbers = count(1)
         self._names: dict[str, str] = {}  # of the client that has sent each request
         self._moments: list[Moment] = []
-        self._committed: set[tuple[int, Entry]] = set()
+        self._committed: set[tuple[int, RaftEntry]] = set()
         self._heading = NO_LOSS
         self._ended = False
         stack.callback(self._end)
@@ -252,21 +252,21 @@ class Servers:
             if entry == IN_SNAPSHOT:
                 labelled.append(committed.get(position, entry))
             else:
-                labelled.append(Entry(entry.term, self._names.get(entry.request, BLANK)))
+                labelled.append(RaftEntry(entry.term, self._names.get(entry.request, BLANK)))
         return tuple(labelled)
 
     def _start(self, region: str) -> None:
         self._raise_errors()
         others = [other for other in self.regions if other != region]
-        self._processes[region] = Process(Job(region, others, self._folder, self._code), self._network)
+        self._processes[region] = ServerProcess(ServerJob(region, others, self._folder, self._code), self._network)
 
-    def _process(self, region: str) -> Process:
+    def _process(self, region: str) -> ServerProcess:
         self._raise_errors()
         if region not in self._processes:
             raise BadInput(f"no server runs in {region!r}", f"They run in {', '.join(self._processes)}.")
         return self._processes[region]
 
-    def _reports(self) -> dict[str, Report]:
+    def _reports(self) -> dict[str, ServerReport]:
         self._raise_errors()
         return {region: process.report() for region, process in self._processes.items()}
 

@@ -12,9 +12,9 @@ from itertools import combinations_with_replacement, product
 
 from pghc.lab._course.captured_prints import one_case
 from pghc.lab._course.checking import Wrong
-from pghc.lab._raft.entries import BLANK, Entry, Log, show
+from pghc.lab._raft.entries import BLANK, Log, RaftEntry, show
 from pghc.lab._raft.search import rules as raft
-from pghc.lab._raft.search.rules import Rules, entry, given, last_term, on_quorum
+from pghc.lab._raft.search.rules import RaftRules, entry, given, last_term, on_quorum
 from pghc.lab._raft.search.runs import TERMS
 
 LONGEST = 4
@@ -22,7 +22,7 @@ LONGEST = 4
 _NOT_FOUND = "The search finds no lost entry, but"
 
 
-def votes(rules: Rules) -> None:
+def votes(rules: RaftRules) -> None:
     pairs = [*_pairs(), *product(_long_logs(), _long_logs())]
     may_vote = cache(rules.may_vote)
     for mine, theirs in pairs:
@@ -39,7 +39,7 @@ def votes(rules: Rules) -> None:
             raise Wrong(f"{_NOT_FOUND} {vote}. The candidate lacks your last entry, which may be committed.")
 
 
-def messages(rules: Rules) -> None:
+def messages(rules: RaftRules) -> None:
     for log, before, term_before, entries in dict.fromkeys(_messages()):
         found = rules.receive(log, before, term_before, entries)
         expected = raft.receive(log, before, term_before, entries)
@@ -60,7 +60,7 @@ def messages(rules: Rules) -> None:
         raise Wrong(f"{_NOT_FOUND} for {arguments} you return {show(found)}. {reason}.")
 
 
-def commits(rules: Rules) -> None:
+def commits(rules: RaftRules) -> None:
     for log, term, copies in dict.fromkeys(_counts()):
         found = rules.committed(log, term, copies)
         arguments = given(log=log, term=term, copies=list(copies))
@@ -106,17 +106,17 @@ def _pairs() -> list[tuple[Log, Log]]:
 
 def _retried(log: Log) -> Log:
     """The log if each leader gets the same requests, because their clients ask again."""
-    return tuple(Entry(item.term, entry(1, position).request) for position, item in enumerate(log, 1))
+    return tuple(RaftEntry(item.term, entry(1, position).request) for position, item in enumerate(log, 1))
 
 
 def _blank(log: Log) -> Log:
-    return tuple(Entry(item.term, BLANK) for item in log)
+    return tuple(RaftEntry(item.term, BLANK) for item in log)
 
 
 def _long_logs() -> list[Log]:
     """Terms and lengths with several digits. Each call makes new objects for the large terms, so `is` fails."""
     terms = [9, 10, *range(99_999, 100_001)]
-    return [(Entry(term, BLANK),) * length for length, term in product((1, 9, 10, 1200), terms)]
+    return [(RaftEntry(term, BLANK),) * length for length, term in product((1, 9, 10, 1200), terms)]
 
 
 def _older(log: Log, term: int) -> Log:

@@ -13,7 +13,7 @@ from numbers import Integral
 from pghc.errors import raised
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong
-from pghc.lab._raft.entries import BLANK, Entry, Log, show
+from pghc.lab._raft.entries import BLANK, Log, RaftEntry, show
 
 #: The requests of each term, by position. They are not in alphabetical order, so that no rule can rely on that.
 _REQUESTS = (
@@ -26,9 +26,9 @@ _REQUESTS = (
 Answer = Callable[..., object]
 
 
-def entry(term: int, position: int) -> Entry:
+def entry(term: int, position: int) -> RaftEntry:
     """The one entry that the leader of ``term`` appends at ``position``. Both count from 1."""
-    return Entry(term, _REQUESTS[term - 1][position - 1])
+    return RaftEntry(term, _REQUESTS[term - 1][position - 1])
 
 
 def last_term(log: Log) -> int:
@@ -58,7 +58,7 @@ def on_quorum(copies: Sequence[int]) -> int:
 
 
 @dataclass(frozen=True)
-class Rules:
+class RaftRules:
     """The rules that all servers follow. Those that are not given are Raft's."""
 
     may_vote: Callable[[Log, Log], bool] = may_vote
@@ -66,18 +66,20 @@ class Rules:
     committed: Callable[[Log, int, tuple[int, ...]], int] = committed
 
 
-def readers(may_vote: Answer | None = None, receive: Answer | None = None, committed: Answer | None = None) -> Rules:
+def readers(
+    may_vote: Answer | None = None, receive: Answer | None = None, committed: Answer | None = None
+) -> RaftRules:
     """Rules that ask the reader's functions. They raise `Wrong` for a result of the wrong kind."""
-    return Rules(
-        _may_vote(may_vote) if may_vote else Rules.may_vote,
-        _receive(receive) if receive else Rules.receive,
-        _committed(committed) if committed else Rules.committed,
+    return RaftRules(
+        _may_vote(may_vote) if may_vote else RaftRules.may_vote,
+        _receive(receive) if receive else RaftRules.receive,
+        _committed(committed) if committed else RaftRules.committed,
     )
 
 
-def remembering(rules: Rules) -> Rules:
+def remembering(rules: RaftRules) -> RaftRules:
     """The same rules, but each is asked only once for an input."""
-    return Rules(cache(rules.may_vote), cache(rules.receive), cache(rules.committed))
+    return RaftRules(cache(rules.may_vote), cache(rules.receive), cache(rules.committed))
 
 
 def given(**arguments: object) -> str:
@@ -106,7 +108,7 @@ def _receive(answer: Answer) -> Callable[[Log, int, int, Log], Log | None]:
         if not isinstance(result, list) or any(item not in known for item in result):
             remedy = "Return a list of entries from log and entries, or None to refuse."
             raise Wrong(f"For {given(**arguments)} your answer returns {result!r}. {remedy}")
-        return tuple(Entry(item["term"], item["request"] or BLANK) for item in result)
+        return tuple(RaftEntry(item["term"], item["request"] or BLANK) for item in result)
 
     return rule
 

@@ -17,14 +17,14 @@ from itertools import permutations
 from typing import NamedTuple
 
 from pghc.lab._raft.entries import Log
-from pghc.lab._raft.search.rules import Rules, entry, last_term
+from pghc.lab._raft.search.rules import RaftRules, entry, last_term
 
 NAMES = "ABC"
 TERMS = 4
 ENTRIES = 2
 
 
-class Server(NamedTuple):
+class SearchedServer(NamedTuple):
     """``copies``: how many of its entries each server is known to have. Only a leader has them."""
 
     term: int = 0
@@ -32,10 +32,10 @@ class Server(NamedTuple):
     copies: tuple[int, ...] = ()
 
 
-Servers = tuple[Server, ...]
+Servers = tuple[SearchedServer, ...]
 
 
-class Step(NamedTuple):
+class SearchStep(NamedTuple):
     """A sentence about the step, the servers afterwards, and the sender and receiver of its message.
 
     ``part``: the ``before``, ``term_before`` and ``entries`` of a leader's message.
@@ -47,12 +47,12 @@ class Step(NamedTuple):
     part: tuple[int, int, Log] | None = None
 
 
-class State(NamedTuple):
+class SearchState(NamedTuple):
     """The last step, the entries that some leader has called committed, and the state before."""
 
-    step: Step
+    step: SearchStep
     committed: Log
-    earlier: State | None
+    earlier: SearchState | None
 
 
 @dataclass(frozen=True)
@@ -60,12 +60,12 @@ class Searched:
     """``run``: the shortest one that loses the committed entry at ``position``. It is empty if there is none."""
 
     states: int
-    run: tuple[State, ...] = ()
+    run: tuple[SearchState, ...] = ()
     position: int = 0
 
 
-def search(rules: Rules) -> Searched:
-    start = State(Step("", (Server(), Server(), Server())), (), None)
+def search(rules: RaftRules) -> Searched:
+    start = SearchState(SearchStep("", (SearchedServer(), SearchedServer(), SearchedServer())), (), None)
     queue = deque([start])
     seen: set[tuple[Servers, Log]] = set()
     states = 0
@@ -80,14 +80,14 @@ def search(rules: Rules) -> Searched:
             newest = newest_leader(step.servers)
             for claim in claims:
                 if position := _first_missing(claim, step.servers[newest].log):
-                    return Searched(states, _run(State(step, claim, state)), position)
-            queue.append(State(step, max(claims, key=len), state))
+                    return Searched(states, _run(SearchState(step, claim, state)), position)
+            queue.append(SearchState(step, max(claims, key=len), state))
     return Searched(states)
 
 
-def ask_again(run: tuple[State, ...], rules: Rules) -> None:
+def ask_again(run: tuple[SearchState, ...], rules: RaftRules) -> None:
     """Call the rules as this run has called them, for what they print."""
-    earlier: Servers = (Server(), Server(), Server())
+    earlier: Servers = (SearchedServer(), SearchedServer(), SearchedServer())
     for step, _, _ in run:
         if step.message:
             source, target = step.message
@@ -104,7 +104,7 @@ def newest_leader(servers: Servers) -> int:
     return max(leaders, key=lambda index: servers[index].term)
 
 
-def _steps(servers: Servers, rules: Rules) -> Iterator[Step]:
+def _steps(servers: Servers, rules: RaftRules) -> Iterator[SearchStep]:
     for index, server in enumerate(servers):
         if server.copies and len(server.log) < ENTRIES:
             yield _append(servers, index)
@@ -116,19 +116,24 @@ def _steps(servers: Servers, rules: Rules) -> Iterator[Step]:
             yield _election(servers, one, other, term)
 
 
-def _append(servers: Servers, leader: int) -> Step:
+def _append(servers: Servers, leader: int) -> SearchStep:
     term, log, copies = servers[leader]
     new = entry(term, len(log) + 1)
-    return Step(f"{NAMES[leader]} appends {new.request}", _with(servers, {leader: Server(term, (*log, new), copies)}))
+    return SearchStep(
+        f"{NAMES[leader]} appends {new.request}", _with(servers, {leader: SearchedServer(term, (*log, new), copies)})
+    )
 
 
-def _election(servers: Servers, winner: int, voter: int, term: int) -> Step:
-    changes = {winner: Server(term, servers[winner].log, (0, 0, 0)), voter: Server(term, servers[voter].log)}
+def _election(servers: Servers, winner: int, voter: int, term: int) -> SearchStep:
+    changes = {
+        winner: SearchedServer(term, servers[winner].log, (0, 0, 0)),
+        voter: SearchedServer(term, servers[voter].log),
+    }
     text = f"{NAMES[winner]} wins term {term} with the vote of {NAMES[voter]}"
-    return Step(text, _with(servers, changes), (voter, winner))
+    return SearchStep(text, _with(servers, changes), (voter, winner))
 
 
-def _messages(servers: Servers, leader: int, follower: int, rules: Rules) -> Iterator[Step]:
+def _messages(servers: Servers, leader: int, follower: int, rules: RaftRules) -> Iterator[SearchStep]:
     """Each message that the follower accepts. One without entries is a heartbeat."""
     term, log, copies = servers[leader]
     for end in range(len(log), -1, -1):
@@ -139,15 +144,15 @@ def _messages(servers: Servers, leader: int, follower: int, rules: Rules) -> Ite
                 continue
             known = list(copies)
             known[follower] = max(copies[follower], end)
-            changes = {leader: Server(term, log, tuple(known)), follower: Server(term, stored)}
+            changes = {leader: SearchedServer(term, log, tuple(known)), follower: SearchedServer(term, stored)}
             requests = " and ".join(request for _, request in log[before:end]) or "no entries"
             text = f"{NAMES[leader]} sends {requests} to {NAMES[follower]}"
             if before < copies[follower] and end <= copies[follower]:
                 text = f"an older message of {NAMES[leader]}, with {requests}, reaches {NAMES[follower]} late"
-            yield Step(text, _with(servers, changes), (leader, follower), part)
+            yield SearchStep(text, _with(servers, changes), (leader, follower), part)
 
 
-def _claims(servers: Servers, rules: Rules) -> Iterator[Log]:
+def _claims(servers: Servers, rules: RaftRules) -> Iterator[Log]:
     """The entries that each leader takes for committed. One that has been replaced may not know that yet."""
     for index, (term, log, copies) in enumerate(servers):
         if copies and log:
@@ -162,7 +167,7 @@ def _first_missing(claim: Log, log: Log) -> int:
     return 0
 
 
-def _with(servers: Servers, changes: dict[int, Server]) -> Servers:
+def _with(servers: Servers, changes: dict[int, SearchedServer]) -> Servers:
     return tuple(changes.get(index, server) for index, server in enumerate(servers))
 
 
@@ -172,11 +177,11 @@ def _renamed(servers: Servers) -> Iterator[Servers]:
         renamed = []
         for index in order:
             term, log, copies = servers[index]
-            renamed.append(Server(term, log, tuple(copies[other] for other in order) if copies else ()))
+            renamed.append(SearchedServer(term, log, tuple(copies[other] for other in order) if copies else ()))
         yield tuple(renamed)
 
 
-def _run(last: State) -> tuple[State, ...]:
+def _run(last: SearchState) -> tuple[SearchState, ...]:
     run = []
     while last.earlier:
         run.append(last)

@@ -9,13 +9,13 @@ from functools import partial
 from typing import Any
 
 from pghc.lab._raft.answers import is_answer
-from pghc.lab._raft.entries import IN_SNAPSHOT, Entry, Log, lacks, show
+from pghc.lab._raft.entries import IN_SNAPSHOT, Log, RaftEntry, lacks, show
 from pghc.lab._raft.moments import Shown
 from pghc.lab._raft.simulation.invariants import Invariants
 from pghc.lab._raft.simulation.judge import Broken
 from pghc.lab._raft.simulation.playing import Simulation
-from pghc.lab._raft.simulation.recording import Call, RecordingWorld
-from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.recording import RecordingWorld, ServerCall
+from pghc.lab._raft.simulation.steps import SimulationStep
 from pghc.lab._raft.simulation.world import CLIENT, is_request
 from pghc.lab._raft.state import Layout, ServerState, StateReader
 
@@ -25,7 +25,7 @@ class Examiner:
 
     def __init__(self, layout: Layout, names: str) -> None:
         self.servers = {name: Shown(name, "follower", 0, ()) for name in names}
-        self.committed: dict[int, tuple[Entry, int]] = {}
+        self.committed: dict[int, tuple[RaftEntry, int]] = {}
         self._reader = StateReader(layout, names, is_request)
         self._has_positions = False
         self._quorum = len(names) // 2 + 1
@@ -34,7 +34,7 @@ class Examiner:
         self._alarms: dict[str, object] = {}
         self._sent_with: dict[str, Log] = dict.fromkeys(names, ())  # its log when it last sent to another server
 
-    def damage_of(self, call: Call, server: Any) -> Broken | None:
+    def damage_of(self, call: ServerCall, server: Any) -> Broken | None:
         """The forbidden action of this call, if it has one."""
         name = call.server
         state = self._reader.read(name, server)
@@ -65,7 +65,7 @@ class Examiner:
                 lost.append((index, position))
         return lost
 
-    def _invariant(self, call: Call, state: ServerState, *, has_sent: bool) -> Broken | None:
+    def _invariant(self, call: ServerCall, state: ServerState, *, has_sent: bool) -> Broken | None:
         try:
             if call.event in ("start", "restart"):
                 self._invariants.after_restart(call.server, state)
@@ -75,7 +75,7 @@ class Examiner:
             return broken
         return None
 
-    def _election(self, call: Call, old: Shown, new: Shown) -> str:
+    def _election(self, call: ServerCall, old: Shown, new: Shown) -> str:
         if new.term != old.term:
             self._heard[new.name] = {new.name}
         heard = self._heard[new.name]
@@ -88,13 +88,13 @@ class Examiner:
             return f"{new.name} becomes the leader of term {new.term}, in which it has heard from {count}"
         return ""
 
-    def _same_alarm(self, call: Call, server: Any) -> str:
+    def _same_alarm(self, call: ServerCall, server: Any) -> str:
         old = self._alarms.get(call.server)
         self._alarms[call.server] = new = getattr(server, "alarm", None)
         is_stuck = call.event == "alarm" and new == old
         return f"{call.server}'s timeout expires, and its `alarm` is not set to a later time" if is_stuck else ""
 
-    def _shorter_log(self, call: Call, old: Shown, new: Shown) -> str:
+    def _shorter_log(self, call: ServerCall, old: Shown, new: Shown) -> str:
         if call.event == "restart":
             before = self._sent_with[new.name]
             for position, entry in enumerate(before, 1):
@@ -110,7 +110,7 @@ class Examiner:
                     return f"{new.name} drops {show((entry,))}, which is committed"
         return ""
 
-    def _commit(self, call: Call, commit: int, new: Shown) -> str:
+    def _commit(self, call: ServerCall, commit: int, new: Shown) -> str:
         """A server shows that it takes an entry for committed by its `commit`, or by an answer to a client."""
         count = min(commit, len(new.log))
         requests = [entry.request for entry in new.log]
@@ -135,7 +135,7 @@ class Examiner:
             return f"{claim}, although no quorum has an entry of its own term {new.term}"
         return ""
 
-    def _copies(self, position: int, entry: Entry) -> int:
+    def _copies(self, position: int, entry: RaftEntry) -> int:
         return len([each for each in self.servers.values() if not lacks(each.log, position, entry)])
 
     def _has_own_entry_on_quorum(self, leader: Shown) -> bool:
@@ -158,12 +158,12 @@ class Examiner:
         return 0
 
 
-def first_damage(simulation: Simulation, layout: Layout, steps: list[Step]) -> Broken | None:
+def first_damage(simulation: Simulation, layout: Layout, steps: list[SimulationStep]) -> Broken | None:
     """Play the steps up to their first damage, and return it. None if they have none."""
     examiner = Examiner(layout, simulation.names)
     found = []
 
-    def stop_at_damage(call: Call, server: Any) -> None:
+    def stop_at_damage(call: ServerCall, server: Any) -> None:
         if damage := examiner.damage_of(call, server):
             found.append(damage)
             raise damage

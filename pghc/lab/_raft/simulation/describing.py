@@ -6,13 +6,13 @@ from itertools import groupby
 from typing import NamedTuple
 
 from pghc.lab._course.captured_prints import excerpt
-from pghc.lab._raft.simulation.recording import UNSET, Call, Message
+from pghc.lab._raft.simulation.recording import UNSET, Message, ServerCall
 
 #: A longer value loses its middle.
 _CHARACTERS = 400
 
 
-class Row(NamedTuple):
+class TraceRow(NamedTuple):
     """A cell with several parts has a line for each."""
 
     call: str
@@ -24,7 +24,7 @@ class Row(NamedTuple):
     prints: str
 
 
-def row_of(number: int, call: Call) -> Row:
+def row_of(number: int, call: ServerCall) -> TraceRow:
     changes = []
     for name, (old, new) in call.changed.items():
         changes += _changes(name, old, new)
@@ -35,10 +35,12 @@ def row_of(number: int, call: Call) -> Row:
     for message, equal in groupby(call.sent, lambda sent: sent[1]):
         sends.append(f"to {', '.join(receiver for receiver, _ in equal)}: {_message(message)}")
     changed = (", " if call.event == "start" else "\n").join(changes)
-    return Row(str(number), call.server, _cause(call), changed, saves, excerpt("\n".join(sends)), excerpt(call.printed))
+    return TraceRow(
+        str(number), call.server, _cause(call), changed, saves, excerpt("\n".join(sends)), excerpt(call.printed)
+    )
 
 
-def _cause(call: Call) -> str:
+def _cause(call: ServerCall) -> str:
     if call.message is not None:
         return f"from {call.sender}: {_message(call.message)}"
     if call.event == "restart":

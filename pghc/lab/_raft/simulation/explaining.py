@@ -14,8 +14,8 @@ from pghc.lab._raft.simulation.judge import EXCEPTION, INVARIANT, LIVENESS, NEVE
 from pghc.lab._raft.simulation.layout import layout_of
 from pghc.lab._raft.simulation.livelock import describe_repeats
 from pghc.lab._raft.simulation.playing import Simulation, shrink
-from pghc.lab._raft.simulation.steps import Step
-from pghc.lab._raft.simulation.story import Story
+from pghc.lab._raft.simulation.steps import SimulationStep
+from pghc.lab._raft.simulation.story import SimulationStory
 from pghc.lab._raft.state import Layout
 
 #: Shrinking plays a run hundreds of times. If its servers never rest, these calls of a step are enough to see that.
@@ -23,7 +23,7 @@ _CALLS_WHILE_SHRINKING = 1000
 _INTERFACE = "A server takes name, others, network, disk and clock, and has role, term and alarm."
 
 
-def explain(simulation: Simulation, steps: list[Step], broken: Broken, *, has_seed: bool = True) -> Wrong:
+def explain(simulation: Simulation, steps: list[SimulationStep], broken: Broken, *, has_seed: bool = True) -> Wrong:
     """The failure, with the figure and the trace of its shrunk run. ``has_seed``: a seed has made the steps."""
     from pghc.lab._raft.figure import COMPACT, logs
 
@@ -38,7 +38,7 @@ def explain(simulation: Simulation, steps: list[Step], broken: Broken, *, has_se
     if damage:
         fewer = shrink(partial(first_damage, simulation, layout), fewer, damage.kind)
 
-    story = Story(simulation, layout, ends_at_damage=damage is not None)
+    story = SimulationStory(simulation, layout, ends_at_damage=damage is not None)
     shown = story.tell(fewer)
     if shown is None:
         return _not_repeatable(simulation, broken)
@@ -55,7 +55,7 @@ def explain(simulation: Simulation, steps: list[Step], broken: Broken, *, has_se
     return wrong
 
 
-def keep_prints(story: Story) -> None:
+def keep_prints(story: SimulationStory) -> None:
     """Let the red result show what the servers printed in this run."""
     new_case(printed="".join(call.printed for call in story.trace.calls))
 
@@ -64,7 +64,9 @@ def how_to_repeat(seed: int) -> str:
     return f"To repeat only this run, add seed={seed} to the call."
 
 
-def _shrink_to_symptom(simulation: Simulation, steps: list[Step], kind: str) -> tuple[Simulation, list[Step]]:
+def _shrink_to_symptom(
+    simulation: Simulation, steps: list[SimulationStep], kind: str
+) -> tuple[Simulation, list[SimulationStep]]:
     """Fewer steps that fail in the same way, and the simulation in which they do so soonest."""
     if kind == NEVER_REST:
         impatient = replace(simulation, most_calls=_CALLS_WHILE_SHRINKING)
@@ -82,7 +84,7 @@ def _is_symptom(simulation: Simulation, broken: Broken) -> bool:
     return broken.kind in (*LIVENESS, EXCEPTION) or (bool(simulation.rules) and broken.kind != INVARIANT)
 
 
-def _headline(story: Story, shown: Broken, symptom: Broken) -> str:
+def _headline(story: SimulationStory, shown: Broken, symptom: Broken) -> str:
     if shown.kind in LIVENESS:
         return f"{shown}. {describe_repeats(story.last_step)}"
     if shown.kind != symptom.kind:

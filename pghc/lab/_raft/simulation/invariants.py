@@ -5,8 +5,8 @@ Leader Completeness is not among them, because it is an exercise of lesson 16.
 
 from __future__ import annotations
 
-from pghc.lab._raft.entries import IN_SNAPSHOT, Entry, Log, show
-from pghc.lab._raft.simulation.judge import Broken, Rule
+from pghc.lab._raft.entries import IN_SNAPSHOT, Log, RaftEntry, show
+from pghc.lab._raft.simulation.judge import Broken, RunRule
 from pghc.lab._raft.state import Layout, ServerState
 
 TERMS = "a term never falls"
@@ -15,7 +15,7 @@ LOGS = "logs match"
 COMMITS = "committed entries agree"
 
 
-class Invariants(Rule):
+class Invariants(RunRule):
     """Those of one run. An invariant is left out if the server lacks its attributes: see `unchecked`."""
 
     def __init__(self, layout: Layout) -> None:
@@ -23,7 +23,7 @@ class Invariants(Rule):
         self._states: dict[str, ServerState] = {}
         self._sent: dict[str, ServerState] = {}  # when each server last sent to another
         self._entries: dict[tuple[int, int], tuple[str, Log]] = {}  # by position and term: a server, its log up to it
-        self._committed: dict[int, tuple[str, Entry]] = {}  # by position: the first server that said so, the entry
+        self._committed: dict[int, tuple[str, RaftEntry]] = {}  # by position: the first server that said so, the entry
 
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         if has_sent:
@@ -72,7 +72,7 @@ class Invariants(Rule):
             both = f"{name} has {show(log)}, and {other} had {show(theirs)}"
             raise _broken(LOGS, f"{both}. Logs with the same term at position {position} must be equal up to there")
 
-    def _demand_agreement(self, name: str, position: int, entry: Entry) -> None:
+    def _demand_agreement(self, name: str, position: int, entry: RaftEntry) -> None:
         other, theirs = self._committed.setdefault(position, (name, entry))
         if entry != theirs:
             claim = f"{name} has {show((entry,))} at position {position}, and its commit covers that position"

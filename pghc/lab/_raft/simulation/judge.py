@@ -26,7 +26,7 @@ class Broken(Exception):
         self.detail = detail
 
 
-class Rule:
+class RunRule:
     """A further demand on the servers of one run. Its methods raise `Broken`."""
 
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
@@ -39,7 +39,7 @@ class Rule:
 class Judge:
     """Its methods raise `Broken`."""
 
-    def __init__(self, invariant: Invariant | None, rules: Sequence[Rule] = ()) -> None:
+    def __init__(self, invariant: Invariant | None, rules: Sequence[RunRule] = ()) -> None:
         self.rules = rules
         self.requests: list[str] = []
         self.reads: list[str] = []

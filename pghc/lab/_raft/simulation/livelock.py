@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pghc.lab._raft.moments import Shown
-from pghc.lab._raft.simulation.recording import Call
+from pghc.lab._raft.simulation.recording import ServerCall
 from pghc.lab._raft.simulation.world import CLIENT
 
 #: A call repeats if it comes this often. So many different ones are named.
@@ -15,7 +15,7 @@ _OFTEN, _NAMED = 3, 5
 
 
 class CallAndState(NamedTuple):
-    call: Call
+    call: ServerCall
     server: Shown  # after the call
 
 
@@ -54,12 +54,12 @@ def _describe_elections(late: Sequence[CallAndState]) -> str:
     return text
 
 
-def _in_words(call: Call) -> str:
+def _in_words(call: ServerCall) -> str:
     cause = f"{call.server} gets {_arrival(call)}" if call.message else f"{call.server}'s timeout expires"
     kinds = dict.fromkeys(f"“{message.get('kind')}”" for _, message in call.sent)
     return f"{cause}, and it sends {' and '.join(kinds) or 'nothing'}."
 
 
-def _arrival(call: Call) -> str:
+def _arrival(call: ServerCall) -> str:
     sender = "a client" if call.sender == CLIENT else call.sender
     return f"{sender}'s “{(call.message or {}).get('kind')}”"

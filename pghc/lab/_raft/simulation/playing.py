@@ -9,8 +9,8 @@ from itertools import combinations
 
 from pghc.errors import raised
 from pghc.lab._raft.simulation.calm import calm, elect_with_fast_clock, serve
-from pghc.lab._raft.simulation.judge import EXCEPTION, Broken, Invariant, Judge, Rule
-from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.judge import EXCEPTION, Broken, Invariant, Judge, RunRule
+from pghc.lab._raft.simulation.steps import SimulationStep
 from pghc.lab._raft.simulation.world import CALLS_PER_STEP, World
 from pghc.lab._raft.state import WITHOUT_LOG, Layout
 
@@ -18,7 +18,7 @@ from pghc.lab._raft.state import WITHOUT_LOG, Layout
 _PAIRS_UP_TO = 24
 
 
-def take(world: World, step: Step) -> None:
+def take(world: World, step: SimulationStep) -> None:
     """Lesson 16 shows this code."""
     match step.kind:
         case "alarm":  # at any time, as if this server's clock ran fast
@@ -57,15 +57,15 @@ class Simulation:
     names: str
     seed: int
     invariant: Invariant | None
-    rules: Sequence[Callable[[], Rule]] = ()
+    rules: Sequence[Callable[[], RunRule]] = ()
     has_clients: bool = True
     layout: Layout = WITHOUT_LOG
     most_calls: int = CALLS_PER_STEP
 
     def play(
         self,
-        steps: Sequence[Step],
-        watch: Callable[[World, Step], None] | None = None,
+        steps: Sequence[SimulationStep],
+        watch: Callable[[World, SimulationStep], None] | None = None,
         new_world: Callable[..., World] = World,
     ) -> Broken | None:
         """The first failure of new servers under these steps. ``watch`` sees each step, also one that fails."""
@@ -93,17 +93,19 @@ class Simulation:
         return None
 
 
-def shrink(play: Callable[[list[Step]], Broken | None], steps: list[Step], kind: str) -> list[Step]:
+def shrink(
+    play: Callable[[list[SimulationStep]], Broken | None], steps: list[SimulationStep], kind: str
+) -> list[SimulationStep]:
     """Fewer steps that fail in the same way, and no longer do without any one of them."""
 
-    def fails(fewer: list[Step]) -> bool:
+    def fails(fewer: list[SimulationStep]) -> bool:
         broken = play(fewer)
         return broken is not None and broken.kind == kind
 
     steps = _needed(steps, fails)
     for index in reversed(range(len(steps))):  # one exchange may replace several single messages
         if index < len(steps) and steps[index].kind == "deliver":
-            merged = [*steps[:index], Step("talk", steps[index].names), *steps[index + 1 :]]
+            merged = [*steps[:index], SimulationStep("talk", steps[index].names), *steps[index + 1 :]]
             if fails(merged):
                 steps = min(steps, _needed(merged, fails), key=len)
     if 2 < len(steps) <= _PAIRS_UP_TO:  # two rivals may each have an election too many
@@ -113,7 +115,7 @@ def shrink(play: Callable[[list[Step]], Broken | None], steps: list[Step], kind:
     return steps
 
 
-def _needed(steps: list[Step], fails: Callable[[list[Step]], bool]) -> list[Step]:
+def _needed(steps: list[SimulationStep], fails: Callable[[list[SimulationStep]], bool]) -> list[SimulationStep]:
     """Leave out long stretches first, and then single steps."""
     length = len(steps)
     for width in (32, 16, 8, 4, 2, 1):

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from random import Random
 
 from pghc.lab._raft.simulation.hard_states import HardState
-from pghc.lab._raft.simulation.steps import Step
+from pghc.lab._raft.simulation.steps import SimulationStep
 
 #: The share of the runs that end by watching an idle leader, which takes many heartbeats.
 _IDLE = 0.05
@@ -37,7 +37,7 @@ _WEIGHTS = {
 }
 
 
-def random_steps(seed: int, names: str, *, reads: bool) -> list[Step]:
+def random_steps(seed: int, names: str, *, reads: bool) -> list[SimulationStep]:
     chance = Random(f"duel {seed}")  # noqa: S311 (no secret)
     share = chance.random()
     if share < _DUELS:
@@ -57,10 +57,10 @@ class _Duel:
         self._names = names
         self._reads = reads
 
-    def run(self) -> list[Step]:
+    def run(self) -> list[SimulationStep]:
         main, rival, *others = self._chance.sample(self._names, len(self._names))
         count = len(self._names) // 2
-        steps: list[Step] = []
+        steps: list[SimulationStep] = []
         turns = self._chance.choice([2, 3] if self._reads else [3])
         for turn in range(1, turns + 1):
             voters = others[:count]
@@ -79,44 +79,44 @@ class _Duel:
         steps += self._resume(main, others[:count])
         others.sort(key=followers.__contains__)  # servers that missed the last turn expose a lost entry
         survivors = [main, *others[:count]]
-        steps += [Step("restart", name) for name in survivors if self._chance.random() < 0.7]
-        return [*steps, Step("calm", "".join(sorted(survivors)))]
+        steps += [SimulationStep("restart", name) for name in survivors if self._chance.random() < 0.7]
+        return [*steps, SimulationStep("calm", "".join(sorted(survivors)))]
 
-    def _elect(self, main: str, rival: str, voters: list[str], *, announce: bool) -> Iterator[Step]:
-        yield Step("campaign", main)
+    def _elect(self, main: str, rival: str, voters: list[str], *, announce: bool) -> Iterator[SimulationStep]:
+        yield SimulationStep("campaign", main)
         if announce:  # a leader campaigns again only after it has heard of a higher term
-            yield Step("deliver", main + rival, -1)
+            yield SimulationStep("deliver", main + rival, -1)
         yield from self._round_trips(main, voters)
 
-    def _work(self, main: str, followers: list[str]) -> Iterator[Step]:
+    def _work(self, main: str, followers: list[str]) -> Iterator[SimulationStep]:
         for _ in range(self._chance.choice([0, 1, 1, 5])):
-            yield Step("request", main)
-        yield Step("retry", main)
+            yield SimulationStep("request", main)
+        yield SimulationStep("retry", main)
         for _ in range(self._chance.randint(1, 6)):  # perhaps too few to copy the whole log
-            yield Step("alarm", main)
+            yield SimulationStep("alarm", main)
             yield from self._round_trips(main, followers)
         if self._reads:
-            yield Step("read", main)
-            yield from (Step("deliver", main + follower, -1) for follower in followers)
+            yield SimulationStep("read", main)
+            yield from (SimulationStep("deliver", main + follower, -1) for follower in followers)
 
-    def _resume(self, deposed: str, voters: list[str]) -> Iterator[Step]:
-        yield Step("read" if self._reads else "retry", deposed, -1)
-        yield from (Step("deliver", voter + deposed, -1) for voter in voters)
+    def _resume(self, deposed: str, voters: list[str]) -> Iterator[SimulationStep]:
+        yield SimulationStep("read" if self._reads else "retry", deposed, -1)
+        yield from (SimulationStep("deliver", voter + deposed, -1) for voter in voters)
 
-    def _round_trips(self, main: str, partners: list[str]) -> Iterator[Step]:
+    def _round_trips(self, main: str, partners: list[str]) -> Iterator[SimulationStep]:
         for partner in partners:
-            yield Step("deliver", main + partner, -1)
-            yield Step("deliver", partner + main, -1)
+            yield SimulationStep("deliver", main + partner, -1)
+            yield SimulationStep("deliver", partner + main, -1)
 
 
 class _Rematch(_Duel):
     """Two servers lead up to twice each, without restarts. Followers catch up one by one, between requests."""
 
-    def run(self) -> list[Step]:
+    def run(self) -> list[SimulationStep]:
         chance = self._chance
         main, rival, *others = chance.sample(self._names, len(self._names))
         count = len(self._names) // 2
-        steps: list[Step] = []
+        steps: list[SimulationStep] = []
         turns = 4 if self._reads else chance.randint(2, 3)
         for turn in range(1, turns + 1):
             steps += self._elect(main, rival, others[:count], announce=turn < turns)
@@ -127,7 +127,9 @@ class _Rematch(_Duel):
                 followers = [*others, rival]
             else:  # no quorum, so the logs diverge
                 followers = (others if turn == 1 else [rival, *others])[: count - 1]
-            steps += [Step("request", main)] * (4 if turn == 1 else chance.randint(0, 1))  # a long log can shrink
+            steps += [SimulationStep("request", main)] * (
+                4 if turn == 1 else chance.randint(0, 1)
+            )  # a long log can shrink
             steps += self._catch_up(main, followers)
             if turn > 2:
                 steps += self._old_replies(main, others)
@@ -136,23 +138,23 @@ class _Rematch(_Duel):
         if self._reads:  # a retry could put a lost request back in its place
             steps += self._resume(main, others[:count])
         others.sort(key=followers.__contains__)
-        return [*steps, Step("calm", "".join(sorted([main, *others[:count]])))]
+        return [*steps, SimulationStep("calm", "".join(sorted([main, *others[:count]])))]
 
-    def _catch_up(self, main: str, followers: list[str]) -> Iterator[Step]:
+    def _catch_up(self, main: str, followers: list[str]) -> Iterator[SimulationStep]:
         if self._reads and self._chance.random() < 0.5:
-            yield Step("read", main)
+            yield SimulationStep("read", main)
         for follower in followers:
             if follower != followers[0]:
-                yield Step("request", main)
+                yield SimulationStep("request", main)
             yield from self._round_trips(main, [follower])
-            yield Step("alarm", main)  # after a refusal, the next heartbeat begins further back
-            yield Step("talk", main + follower)
+            yield SimulationStep("alarm", main)  # after a refusal, the next heartbeat begins further back
+            yield SimulationStep("talk", main + follower)
 
-    def _old_replies(self, main: str, others: list[str]) -> Iterator[Step]:
+    def _old_replies(self, main: str, others: list[str]) -> Iterator[SimulationStep]:
         """The last two replies of each server come again. Some are from this leader's earlier term."""
         for other in others:
-            yield Step("repeat", other + main, -1)
-            yield Step("repeat", other + main, -2)
+            yield SimulationStep("repeat", other + main, -1)
+            yield SimulationStep("repeat", other + main, -2)
 
 
 class _Generator:
@@ -164,9 +166,9 @@ class _Generator:
         self._orderly = chance.choice([0, 0.5, 1, 1])
         self._last_talk = dict.fromkeys(names, 0)
         self._mains: list[str] = []
-        self._steps: list[Step] = []
+        self._steps: list[SimulationStep] = []
 
-    def run(self) -> list[Step]:
+    def run(self) -> list[SimulationStep]:
         for _ in range(self._chance.randint(2, 6)):
             main, *others = self._candidates()
             if len(self._mains) > 1 and self._chance.random() < 0.4:  # the deposed leader comes back
@@ -269,6 +271,6 @@ class _Generator:
         self._add("deliver", receiver + sender, -1)
 
     def _add(self, kind: str, names: str, pick: int = 0) -> None:
-        self._steps.append(Step(kind, names, pick))
+        self._steps.append(SimulationStep(kind, names, pick))
         if kind == "talk":
             self._last_talk.update(dict.fromkeys(names, len(self._steps)))

@@ -19,7 +19,7 @@ UNSET = ...
 
 
 @dataclass
-class Call:
+class ServerCall:
     """``step`` counts from 1, and is 0 for the first start. ``event``: "start", "restart", "alarm" or "message".
 
     ``changed``: each attribute's old and new value. ``saved``: the last value that went to the disk, if the disk has
@@ -46,7 +46,7 @@ class RecordingWorld(World):
     """``record`` gets each call with its server, also one that fails. ``finds_changes`` takes most of the time."""
 
     def __init__(
-        self, record: Callable[[Call, Any], None], *arguments: Any, finds_changes: bool = True, **options: Any
+        self, record: Callable[[ServerCall, Any], None], *arguments: Any, finds_changes: bool = True, **options: Any
     ) -> None:
         self._finds_changes = finds_changes
         self._record = record
@@ -60,17 +60,17 @@ class RecordingWorld(World):
         super().begin_step()
 
     def restart(self, name: str) -> None:
-        call = Call(self._step, name, "restart" if self._step else "start")
+        call = ServerCall(self._step, name, "restart" if self._step else "start")
         call.loaded = json.loads(self._saved_before_sending[name])
         with self._recorded(call, self._saved_before_sending[name]):
             super().restart(name)
 
     def ring(self, name: str) -> None:
-        with self._recorded(Call(self._step, name, "alarm"), self._disks[name].text):
+        with self._recorded(ServerCall(self._step, name, "alarm"), self._disks[name].text):
             super().ring(name)
 
     def _arrive(self, sender: str, receiver: str, message: Message) -> None:
-        call = Call(self._step, receiver, "message", sender, _copy(message))
+        call = ServerCall(self._step, receiver, "message", sender, _copy(message))
         with self._recorded(call, self._disks[receiver].text):
             super()._arrive(sender, receiver, message)
 
@@ -79,7 +79,7 @@ class RecordingWorld(World):
         self._sent.append((receiver, _copy({**message})))
 
     @contextmanager
-    def _recorded(self, call: Call, old_disk: str) -> Iterator[None]:
+    def _recorded(self, call: ServerCall, old_disk: str) -> Iterator[None]:
         name = call.server
         self._sent = call.sent
         new_case()

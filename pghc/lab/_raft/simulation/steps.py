@@ -6,7 +6,7 @@ from typing import NamedTuple
 LONG_STEPS = ("calm", "serve", "hurry", "lossy")
 
 
-class Step(NamedTuple):
+class SimulationStep(NamedTuple):
     """``names``: its servers, one letter each. ``pick`` chooses among several messages or requests."""
 
     kind: str

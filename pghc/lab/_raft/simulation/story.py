@@ -12,8 +12,8 @@ from pghc.lab._raft.simulation.damage import Examiner
 from pghc.lab._raft.simulation.judge import Broken
 from pghc.lab._raft.simulation.livelock import CallAndState
 from pghc.lab._raft.simulation.playing import Simulation
-from pghc.lab._raft.simulation.recording import Call, RecordingWorld
-from pghc.lab._raft.simulation.steps import LONG_STEPS, Step
+from pghc.lab._raft.simulation.recording import RecordingWorld, ServerCall
+from pghc.lab._raft.simulation.steps import LONG_STEPS, SimulationStep
 from pghc.lab._raft.simulation.trace import Trace
 from pghc.lab._raft.simulation.world import CLIENT, World
 from pghc.lab._raft.state import Layout
@@ -24,7 +24,7 @@ _CHARACTERS = 160
 _UNFOLDED = 4
 
 
-class Story:
+class SimulationStory:
     """`tell` fills ``moments``, ``trace``, and ``last_step`` with the calls of the step that has failed."""
 
     def __init__(self, simulation: Simulation, layout: Layout, *, ends_at_damage: bool = False) -> None:
@@ -38,7 +38,7 @@ class Story:
         self._inner: list[Moment] = []  # after the notable calls of the current step
         self._answers: set[str] = set()
 
-    def tell(self, steps: list[Step]) -> Broken | None:
+    def tell(self, steps: list[SimulationStep]) -> Broken | None:
         """Play the steps, and return their failure."""
         broken = self._simulation.play(steps, self._after_step, partial(RecordingWorld, self._after_call))
         if broken and self.moments:
@@ -49,7 +49,7 @@ class Story:
                 self.moments[-1] = self.moments[-1]._replace(damage="The check notices the failure here")
         return broken
 
-    def _after_call(self, call: Call, server: Any) -> None:
+    def _after_call(self, call: ServerCall, server: Any) -> None:
         calls = self.trace.calls
         if calls and calls[-1].step != call.step:
             self._inner = []
@@ -74,7 +74,7 @@ class Story:
         if damage and self._ends_at_damage:
             raise damage
 
-    def _after_step(self, world: World, step: Step) -> None:
+    def _after_step(self, world: World, step: SimulationStep) -> None:
         sentences = [_action(world, step)]
         for sender, receiver, message in world.events:
             sentences += _answers(sender, [(receiver, message)])
@@ -105,7 +105,7 @@ class Story:
         kept[0] = kept[0]._replace(text=f"{self.trace.titles[-1]}. {kept[0].text}")
         self.moments += kept
 
-    def _after(self, call: Call, news: list[str]) -> Moment:
+    def _after(self, call: ServerCall, news: list[str]) -> Moment:
         """The moment after the latest call."""
         names = self._simulation.names
         message = call.message or {}
@@ -135,7 +135,7 @@ def _answers(server: str, sent: list[tuple[str, dict[str, Any]]]) -> list[str]:
     return [f"{server} answers {message.get('request')} with {message.get('number')}" for message in to_clients]
 
 
-def _action(world: World, step: Step) -> str:
+def _action(world: World, step: SimulationStep) -> str:
     one, other = step.names[0], step.names[-1]
     group = f"{', '.join(step.names[:-1])} and {other}"
     messages = [message for _, receiver, message in world.events if receiver != CLIENT]

@@ -7,12 +7,12 @@ from html import escape
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from pghc.lab._raft.simulation.describing import Row, row_of
+from pghc.lab._raft.simulation.describing import TraceRow, row_of
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from pghc.lab._raft.simulation.recording import Call
+    from pghc.lab._raft.simulation.recording import ServerCall
 
 COLUMNS = ("step", "server", "time", "event", "sender", "message", "changed", "loaded", "saved", "sent", "printed")
 #: A step shows this many of its first calls, and of its last. The DataFrame has all.
@@ -25,7 +25,7 @@ _CELL = 'style="text-align: left; vertical-align: top; white-space: pre-wrap; ov
 class Trace:
     """``titles``: of the steps. ``damage``: the index of a call, and what it does wrong if that is known."""
 
-    calls: list[Call] = field(default_factory=list)
+    calls: list[ServerCall] = field(default_factory=list)
     titles: list[str] = field(default_factory=list)
     damage: tuple[int, str] | None = None
 
@@ -58,7 +58,7 @@ class Trace:
     def _heading(self) -> str:
         return f"The trace: {len(self.calls):,} calls of your servers. They are also in result.trace."
 
-    def _steps(self) -> list[tuple[str, bool, list[Row | str]]]:
+    def _steps(self) -> list[tuple[str, bool, list[TraceRow | str]]]:
         """Each step's title, whether it has the damage, and its rows. A text among them is a remark."""
         steps = []
         for step, numbers in groupby(range(len(self.calls)), lambda number: self.calls[number].step):
@@ -68,13 +68,13 @@ class Trace:
             steps.append((title, has_damage, self._rows(in_step)))
         return steps
 
-    def _rows(self, numbers: list[int]) -> list[Row | str]:
+    def _rows(self, numbers: list[int]) -> list[TraceRow | str]:
         damaging, damage = self.damage or (None, "")
         shown = self._without_repeats(numbers)
         if len(shown) > 2 * _SHOWN:
             shown = shown[:_SHOWN] + shown[-_SHOWN:]
         kept = {*shown, damaging, numbers[-1]}
-        rows: list[Row | str] = []
+        rows: list[TraceRow | str] = []
         for is_kept, run in groupby(numbers, kept.__contains__):
             if not is_kept:
                 count = len(list(run))
@@ -99,7 +99,7 @@ class Trace:
         return list(first_of_kind.values())
 
 
-def _lines(row: Row | str) -> list[str]:
+def _lines(row: TraceRow | str) -> list[str]:
     if isinstance(row, str):
         return [row]
     lines = [f"call {row.call}: {row.server} {row.gets}"]
@@ -108,7 +108,7 @@ def _lines(row: Row | str) -> list[str]:
     return lines
 
 
-def _table_row(row: Row | str) -> str:
+def _table_row(row: TraceRow | str) -> str:
     if isinstance(row, str):
         return f'<tr><td colspan="{len(_HEADINGS)}" {_CELL}><b>{escape(row)}</b></td></tr>'
     return f"<tr>{''.join(f'<td {_CELL}>{escape(cell)}</td>' for cell in row)}</tr>"

@@ -13,20 +13,20 @@ from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong
 from pghc.lab._course.endless_loops import Endless, stopping_endless
 from pghc.lab._raft.simulation.explaining import explain, how_to_repeat, keep_prints
-from pghc.lab._raft.simulation.judge import INVARIANT, Invariant, Rule
+from pghc.lab._raft.simulation.judge import INVARIANT, Invariant, RunRule
 from pghc.lab._raft.simulation.playing import Simulation
 from pghc.lab._raft.simulation.random_runs import random_steps
-from pghc.lab._raft.simulation.steps import Step
-from pghc.lab._raft.simulation.story import Story
+from pghc.lab._raft.simulation.steps import SimulationStep
+from pghc.lab._raft.simulation.story import SimulationStory
 from pghc.lab._raft.simulation.trace import Trace
 from pghc.lab._raft.simulation.world import CLIENT, NAMES, World
 from pghc.lab._raft.state import WITHOUT_LOG, Layout
 
-Run = tuple[Simulation, list[Step]]
+Run = tuple[Simulation, list[SimulationStep]]
 
 
 @dataclass
-class Trial:
+class RunPlayer:
     """``without``: the kinds of steps that no run has. ``current``: the latest run."""
 
     seeds: Sequence[int]
@@ -39,13 +39,13 @@ class Trial:
         self,
         server: type,
         invariant: Invariant | None,
-        rules: Sequence[Callable[[], Rule]] = (),
+        rules: Sequence[Callable[[], RunRule]] = (),
         layout: Layout = WITHOUT_LOG,
     ) -> Counter[str]:
         """Raises `Wrong`. Returns the counts of "leaders", of "answers", and of each kind of step."""
         counts: Counter[str] = Counter()
 
-        def count(world: World, step: Step) -> None:
+        def count(world: World, step: SimulationStep) -> None:
             if world.events or step.kind == "restart":
                 counts[step.kind] += 1
             counts["answers"] += [receiver for _, receiver, _ in world.events].count(CLIENT)
@@ -102,7 +102,7 @@ class Trial:
             raise Wrong(f"{text}\n{how_to_repeat(self.current[0].seed)}", trace=trace) from None
 
     def _runs(
-        self, server: type, invariant: Invariant | None, rules: Sequence[Callable[[], Rule]], layout: Layout
+        self, server: type, invariant: Invariant | None, rules: Sequence[Callable[[], RunRule]], layout: Layout
     ) -> Iterator[Run]:
         has_clients = "request" not in self.without
         for number, seed in enumerate(self.seeds, 1):
@@ -116,7 +116,7 @@ class Trial:
         if self.current is None:
             return None
         simulation, steps = self.current
-        story = Story(simulation, Layout())
+        story = SimulationStory(simulation, Layout())
         with suppress(Endless):
             story.tell(steps)
         keep_prints(story)

@@ -43,7 +43,7 @@ class _Deliverer(NamedTuple):
     region: str
 
 
-class _Line(NamedTuple):
+class _StoryLine(NamedTuple):
     text: str
     deliverer: _Deliverer | None  # for a call within ``deliver``
 
@@ -59,14 +59,14 @@ class BroadcastRun:
     sent: set[Payment] = field(default_factory=set)
     acknowledged: set[Payment] = field(default_factory=set)
     refused: set[Payment] = field(default_factory=set)  # the database refuses these at their place in the order
-    lines: list[_Line] = field(default_factory=list)
+    lines: list[_StoryLine] = field(default_factory=list)
 
     def branch(self, description: str) -> BroadcastRun:
         """Another continuation of this run, which sends no further message."""
         return replace(self, description=description, lines=list(self.lines))
 
     def note(self, text: str, deliverer: _Deliverer | None = None) -> None:
-        self.lines.append(_Line(text, deliverer))
+        self.lines.append(_StoryLine(text, deliverer))
 
     def broadcast(self, client: Client, *payments: Payment) -> None:
         for payment in payments:

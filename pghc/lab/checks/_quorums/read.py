@@ -7,8 +7,8 @@ from random import Random
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.trial import with_steps
-from pghc.lab.checks._quorums.copies import Servers
-from pghc.lab.checks._quorums.schedules import Read, Run, Step, random_schedule
+from pghc.lab.checks._quorums.copies import RegisterCopies
+from pghc.lab.checks._quorums.schedules import Read, RegisterRun, RegisterStep, random_schedule
 from pghc.lab.lab import Lab
 from pghc.lab.plots._histories import histories
 
@@ -26,11 +26,15 @@ def quorum_read(lab: Lab, read: Read) -> str:
     """``read`` returns in every schedule, and leaves a linearizable history."""
     chance = Random(17)  # noqa: S311 (no secret)
     with lab.database() as db:
-        servers = Servers(db[db.regions[0]], REGIONS)
+        servers = RegisterCopies(db[db.regions[0]], REGIONS)
         for number in range(1, SCHEDULES + 1):
             new_case(f"schedule {number:,} of {SCHEDULES:,}")
             schedule = random_schedule(chance, REGIONS, STEPS)
-            run = Run(servers, read, schedule) if number <= WITH_DELAY else Run(servers, read, schedule, delay=0)
+            run = (
+                RegisterRun(servers, read, schedule)
+                if number <= WITH_DELAY
+                else RegisterRun(servers, read, schedule, delay=0)
+            )
             if failure := run.play():
                 raise _shortest(servers, read, schedule, _wrong(failure, run))
     return (
@@ -38,22 +42,22 @@ def quorum_read(lab: Lab, read: Read) -> str:
     )
 
 
-def _shortest(servers: Servers, read: Read, schedule: list[Step], first: Wrong) -> Wrong:
+def _shortest(servers: RegisterCopies, read: Read, schedule: list[RegisterStep], first: Wrong) -> Wrong:
     """The failure of the schedule without its needless steps. ``first``: for an answer that fails only by chance."""
     place = 0
     while place < len(schedule):
         shorter = schedule[:place] + schedule[place + 1 :]
-        if Run(servers, read, shorter).play():
+        if RegisterRun(servers, read, shorter).play():
             schedule, place = shorter, 0
         else:
             place += 1
     new_case()
-    run = Run(servers, read, schedule)
+    run = RegisterRun(servers, read, schedule)
     failure = run.play()
     return _wrong(failure, run) if failure else first
 
 
-def _wrong(failure: str, run: Run) -> Wrong:
+def _wrong(failure: str, run: RegisterRun) -> Wrong:
     picture = histories({"The calls of this run": run.history}) if run.history_is_wrong else None
     wrong = Wrong(with_steps(failure, run.sentences), picture)
     wrong.__cause__ = run.exception  # for %debug

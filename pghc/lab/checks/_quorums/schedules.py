@@ -20,7 +20,7 @@ from psycopg import sql
 
 from pghc.errors import raised
 from pghc.lab._register import Call, explanation, linearization
-from pghc.lab.checks._quorums.copies import Failure, Row, Servers
+from pghc.lab.checks._quorums.copies import RegisterCopies, Row, WrongRead
 
 Read = Callable[[Callable[..., list[Row | None]]], object]
 
@@ -31,7 +31,7 @@ READERS = ("Bob", "Carol", "Frank", "Grace", "Heidi", "Ivan")
 MOST_STATEMENTS = 12
 
 
-class Step(NamedTuple):
+class RegisterStep(NamedTuple):
     """``servers``: the two answering servers, in the order of their answers. The third server is slow.
 
     write    a write begins: it asks both servers for their timestamps, and ``value`` reaches the first
@@ -45,17 +45,17 @@ class Step(NamedTuple):
     value: str
 
 
-def random_schedule(chance: Random, regions: Sequence[str], length: int) -> list[Step]:
+def random_schedule(chance: Random, regions: Sequence[str], length: int) -> list[RegisterStep]:
     steps = []
     for _ in range(length):
         kind = chance.choice(["write", "write", "arrive", "arrive", "read", "read", "answer"])
         one, other = chance.sample(regions, 2)
-        steps.append(Step(kind, (one, other), chance.choice(VALUES)))
+        steps.append(RegisterStep(kind, (one, other), chance.choice(VALUES)))
     return steps
 
 
 @dataclass
-class _Write:
+class _PendingWrite:
     """``index``: its place in the history."""
 
     row: Row
@@ -64,20 +64,22 @@ class _Write:
 
 
 @dataclass
-class _Read:
+class _PendingRead:
     client: str
     servers: tuple[str, str]
     statements: int = 0
     returned: threading.Event = field(default_factory=threading.Event)
 
 
-class Run:
+class RegisterRun:
     """After `play`, ``history`` has the calls, and ``sentences`` tell each step.
 
     ``delay``: the seconds that a statement from another thread takes. A read that does not wait returns meanwhile.
     """
 
-    def __init__(self, servers: Servers, read: Read, schedule: Sequence[Step], delay: float = 0.1) -> None:
+    def __init__(
+        self, servers: RegisterCopies, read: Read, schedule: Sequence[RegisterStep], delay: float = 0.1
+    ) -> None:
         self.history: list[Call] = []
         self.sentences: list[str] = []
         self.exception: BaseException | None = None  # of the reader's function
@@ -88,7 +90,7 @@ class Run:
         self._clock = count(1)
         self._writers = deque(WRITERS)
         self._readers = deque(READERS)
-        self._unfinished: list[_Write] = []
+        self._unfinished: list[_PendingWrite] = []
         self._thread = threading.current_thread()
 
     def play(self) -> str:
@@ -99,7 +101,7 @@ class Run:
                 self._take(self._steps.popleft())
             if not self.history_is_wrong:
                 self._read_on_another_computer()
-        except Failure as failure:
+        except WrongRead as failure:
             self.exception = failure.__cause__
             return str(failure)
         if self.history_is_wrong:
@@ -110,25 +112,25 @@ class Run:
     def history_is_wrong(self) -> bool:
         return linearization(self.history) is None
 
-    def _take(self, step: Step) -> None:
+    def _take(self, step: RegisterStep) -> None:
         if step.kind == "write" and self._writers:
             self._begin_write(step.servers, step.value)
         elif step.kind == "arrive" and self._unfinished:
             write = self._unfinished[0]
             self._deliver(write, next(server for server in step.servers if server not in write.reached))
         elif step.kind == "read" and self._readers:
-            self._read(_Read(self._readers.popleft(), step.servers))
+            self._read(_PendingRead(self._readers.popleft(), step.servers))
 
     def _begin_write(self, servers: tuple[str, str], value: str) -> None:
         writer = self._writers.popleft()
         counter = 1 + max(self._servers.rows[server][0] for server in servers)
-        write = _Write((counter, writer, value), len(self.history))
+        write = _PendingWrite((counter, writer, value), len(self.history))
         self.sentences.append(f"{writer} begins to write {write.row}, and the write reaches {servers[0]}.")
         self.history.append(Call(writer, "write", value, next(self._clock), math.inf))
         self._unfinished.append(write)
         self._deliver(write, servers[0])
 
-    def _deliver(self, write: _Write, server: str) -> None:
+    def _deliver(self, write: _PendingWrite, server: str) -> None:
         if write.row[:2] > self._servers.rows[server][:2]:
             self._servers.rows[server] = write.row
         write.reached.append(server)
@@ -138,7 +140,7 @@ class Run:
         self.history[write.index] = self.history[write.index]._replace(end=next(self._clock))
         self._unfinished.remove(write)
 
-    def _read(self, read: _Read) -> None:
+    def _read(self, read: _PendingRead) -> None:
         def quorum(statement: str | bytes | sql.Composable, values: Any = ()) -> list[Row | None]:
             if isinstance(statement, sql.Composable):
                 statement = statement.as_string()
@@ -153,22 +155,22 @@ class Run:
         except (NotImplementedError, BdbQuit):
             raise
         except Exception as error:
-            raise Failure(f"{read.client}'s read raised {raised(error)}.") from error
+            raise WrongRead(f"{read.client}'s read raised {raised(error)}.") from error
         finally:
             read.returned.set()
         self.sentences.append(f"{read.client}'s read returns {value!r}.")
         written = [call.value for call in self.history if call.kind == "write"]
         if value not in [None, *written]:
             advice = "Return only the value, and take it from the servers' answers."
-            raise Failure(f"{read.client}'s read returns {value!r}, which no client has written. {advice}")
+            raise WrongRead(f"{read.client}'s read returns {value!r}, which no client has written. {advice}")
         self.history.append(Call(read.client, "read", value, start, next(self._clock)))
 
-    def _quorum(self, read: _Read, statement: str, values: Any) -> list[Row | None]:
+    def _quorum(self, read: _PendingRead, statement: str, values: Any) -> list[Row | None]:
         if threading.current_thread() is not self._thread and read.returned.wait(self._delay):
             return [None, None]
         if read.statements == MOST_STATEMENTS:
             what = f"{read.client}'s read has sent {MOST_STATEMENTS} statements, and has not returned."
-            raise Failure(f"{what} It must not wait for the third server or for a writer, which may be dead.")
+            raise WrongRead(f"{what} It must not wait for the third server or for a writer, which may be dead.")
         if read.statements:
             read.servers = self._steps_until_answer() or read.servers
         read.statements += 1
@@ -185,7 +187,7 @@ class Run:
             self._take(step)
         return None
 
-    def _told(self, read: _Read, statement: str, answers: Sequence[Row | None]) -> str:
+    def _told(self, read: _PendingRead, statement: str, answers: Sequence[Row | None]) -> str:
         one, other = read.servers
         reaches = f"{read.client}'s “{statement.split()[0]}” reaches {one} and {other}"
         if any(answers):

@@ -11,11 +11,11 @@ from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Result, Wrong, checker
 from pghc.lab._raft.simulation.explaining import explain
 from pghc.lab._raft.simulation.invariants import VOTES, Invariants, unchecked
-from pghc.lab._raft.simulation.judge import Broken, Rule
+from pghc.lab._raft.simulation.judge import Broken, RunRule
 from pghc.lab._raft.simulation.layout import layout_of
 from pghc.lab._raft.simulation.playing import Simulation
-from pghc.lab._raft.simulation.steps import Step
-from pghc.lab._raft.simulation.trial import Trial
+from pghc.lab._raft.simulation.steps import SimulationStep
+from pghc.lab._raft.simulation.trial import RunPlayer
 from pghc.lab._raft.state import Layout, ServerState
 from pghc.lab.checks._raft.simulation import RUNS
 
@@ -58,7 +58,7 @@ def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None
     if runs < 1:
         raise BadInput(f"runs={runs} would test nothing", "Pass at least 1.")
     praise, sizes, without, reads = STAGES[stage]
-    trial = Trial(range(runs) if seed is None else [seed], sizes, reads, without)
+    trial = RunPlayer(range(runs) if seed is None else [seed], sizes, reads, without)
 
     def examine(server: type) -> str:
         with trial.stopping_endless([server], None):
@@ -84,19 +84,19 @@ def _demand_attributes(layout: Layout, stage: str) -> None:
 def _demand_short_logs(server: type, layout: Layout) -> None:
     """Judged without `commit`, which a server may never raise."""
     simulation = Simulation(server, "ABC", 0, None, [_ShortLogs], layout=layout)
-    steps = [Step("serve", "ABC")] * (3 * LONGEST_LOG)
+    steps = [SimulationStep("serve", "ABC")] * (3 * LONGEST_LOG)
     if broken := simulation.play(steps):
         raise explain(simulation, steps, broken, has_seed=False)
 
 
-class _ShortLogs(Rule):
+class _ShortLogs(RunRule):
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         if (length := len(state.log) - state.dropped) > LONGEST_LOG:
             why = "although each request was committed before the next one came"
             raise Broken("A log keeps growing", f"{name} has {length} entries, {why}. It may have {LONGEST_LOG}")
 
 
-class _Compacting(Rule):
+class _Compacting(RunRule):
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         commit, dropped = state.commit, state.dropped
         if commit - dropped > KEPT_ENTRIES:

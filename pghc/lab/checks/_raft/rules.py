@@ -12,7 +12,7 @@ from pghc.lab._course.captured_prints import one_case
 from pghc.lab._course.checking import Result, Wrong, _attempt, checker
 from pghc.lab._raft.moments import Moment, Shown, loss
 from pghc.lab._raft.search import compare
-from pghc.lab._raft.search.rules import Answer, Rules, readers, remembering
+from pghc.lab._raft.search.rules import Answer, RaftRules, readers, remembering
 from pghc.lab._raft.search.runs import ENTRIES, NAMES, TERMS, Searched, ask_again, newest_leader, search
 
 
@@ -62,7 +62,7 @@ def raft_commit(committed: Answer) -> str:
     return _check(readers(committed=committed), compare.commits, "two servers are enough to commit")
 
 
-def _check(rules: Rules, compare_with_raft: Callable[[Rules], None], progress: str) -> str:
+def _check(rules: RaftRules, compare_with_raft: Callable[[RaftRules], None], progress: str) -> str:
     found = _searched(rules)
     if not found:
         raise Wrong(found.text, found.picture)
@@ -70,7 +70,7 @@ def _check(rules: Rules, compare_with_raft: Callable[[Rules], None], progress: s
     return f"{found.text} With logs of up to {compare.LONGEST} entries, {progress}."
 
 
-def _searched(rules: Rules) -> Found:
+def _searched(rules: RaftRules) -> Found:
     searched = search(remembering(rules))
     if not searched.run:
         covered = f"three servers reach with up to {TERMS} terms and {ENTRIES} entries in a log"

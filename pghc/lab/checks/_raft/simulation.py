@@ -11,7 +11,7 @@ from pghc.lab._course.checking import Result, _attempt, checker
 from pghc.lab._raft.simulation.invariants import COMMITS, LOGS, TERMS, VOTES, Invariants, unchecked
 from pghc.lab._raft.simulation.judge import Invariant
 from pghc.lab._raft.simulation.layout import layout_of
-from pghc.lab._raft.simulation.trial import Trial
+from pghc.lab._raft.simulation.trial import RunPlayer
 from pghc.lab._raft.simulation.world import NAMES
 from pghc.lab._raft.state import WITHOUT_LOG, Layout
 
@@ -47,7 +47,7 @@ def raft_simulation(
         raise BadInput(f"runs={runs} would test nothing", "Pass at least 1.")
     if mutants and not invariant:
         raise BadInput("mutants test an invariant, and there is none", "Pass invariant, too.")
-    trial = Trial(range(runs) if seed is None else [seed], sizes, reads, without=["hurry"])
+    trial = RunPlayer(range(runs) if seed is None else [seed], sizes, reads, without=["hurry"])
 
     def examine(server: type, *mutants: type, invariant: Invariant | None) -> str:
         with trial.stopping_endless([server, *mutants], invariant):
@@ -66,7 +66,7 @@ def raft_simulation(
     return _attempt(examine, [server, *mutants], {"invariant": invariant})
 
 
-def _tried(trial: Trial, counts: Counter[str]) -> str:
+def _tried(trial: RunPlayer, counts: Counter[str]) -> str:
     return (
         f"No failure in {trial.extent()}. Tried: {counts['leaders']:,} elected leaders, "
         f"{counts['restart']:,} restarts, {counts['repeat']:,} repeated messages besides lost and late ones, "

@@ -11,7 +11,7 @@ from kazoo.client import KazooClient
 from pghc.lab._course.checking import checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.numbering_trials import clients_of
-from pghc.lab._course.trial import LOSSES, Trial, interruptions
+from pghc.lab._course.trial import LOSSES, CheckCase, interruptions
 from pghc.lab.lab import Lab
 
 __all__ = ["commit_decision"]
@@ -26,25 +26,25 @@ def commit_decision(lab: Lab, decide: Decide) -> str:
     """``decide`` returns the same proposed value to all callers, and keeps it in the transaction's node."""
     with lab.database() as db, clients_of(db) as clients:
         for proposal in OPPOSITE:
-            _Transaction(decide, clients).in_turn(proposal)
+            _Proposals(decide, clients).in_turn(proposal)
         for interruption in interruptions(None):
-            _Transaction(decide, clients).interrupted("commit", interruption)
+            _Proposals(decide, clients).interrupted("commit", interruption)
         for lose in LOSSES:
             for interruption in interruptions(lose):
-                _Transaction(decide, clients).interrupted("commit", interruption)
+                _Proposals(decide, clients).interrupted("commit", interruption)
             for interruption in interruptions(lose):
-                _Transaction(decide, clients).interrupted("commit", interruption, is_overtaken=False)
-        _Transaction(decide, clients).interrupted("abort", Interruption(1, "reply"))
+                _Proposals(decide, clients).interrupted("commit", interruption, is_overtaken=False)
+        _Proposals(decide, clients).interrupted("abort", Interruption(1, "reply"))
     return "Each transaction got one decision, despite pauses, lost messages and rival proposals."
 
 
-class _Transaction:
+class _Proposals:
     """The proposals for one new transaction id."""
 
     def __init__(self, decide: Decide, clients: list[Client]) -> None:
         self._decide = decide
         self._clients = clients
-        self._trial = Trial("proposals for one transaction", clients)
+        self._trial = CheckCase("proposals for one transaction", clients)
         self._id = f"transfer-{uuid4().hex[:6]}"
         self._proposed: set[str] = set()
         self._decision: object = None

@@ -11,7 +11,7 @@ from kazoo.client import KazooClient
 from pghc.cluster.connections import Connection
 from pghc.lab._course.checking import checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
-from pghc.lab._course.trial import LOSSES, Trial, interruptions
+from pghc.lab._course.trial import LOSSES, CheckCase, interruptions
 from pghc.lab.checks._two_phase_commit.transfers import BALANCE, DECIDED, STEPS, VOTED, Transfer, create_accounts
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -60,7 +60,7 @@ class _Cases:
         self._payee = payee
         self._payer = payer
         self._rival = rival
-        self._trial = Trial("")
+        self._trial = CheckCase("")
         self._transfers: list[Transfer] = []
 
     def dead_coordinator(self, amount: int, steps: int) -> None:
@@ -109,7 +109,7 @@ class _Cases:
 
     def _begin(self, description: str) -> None:
         self.count += 1
-        self._trial = Trial(description, [self._payee, self._payer, self._rival])
+        self._trial = CheckCase(description, [self._payee, self._payer, self._rival])
         self._transfers = []
 
     def _transfer(self, amount: int, steps: int, fate: str) -> Transfer:

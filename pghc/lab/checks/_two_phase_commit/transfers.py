@@ -11,7 +11,7 @@ from kazoo.exceptions import NodeExistsError, NoNodeError
 from psycopg import errors, sql
 
 from pghc.errors import ClusterError
-from pghc.lab._course.trial import Trial
+from pghc.lab._course.trial import CheckCase
 from pghc.lab.database import Database
 
 #: Each transfer has an account of its own in each region, so that several can be in doubt at once.
@@ -32,7 +32,7 @@ def create_accounts(db: Database, region: str) -> None:
 class Transfer:
     """``changes``: by region, the amount that its account gains. ``decision``: what the coordinator has learnt."""
 
-    def __init__(self, db: Database, trial: Trial, changes: Mapping[str, int]) -> None:
+    def __init__(self, db: Database, trial: CheckCase, changes: Mapping[str, int]) -> None:
         self.id = f"transfer-{uuid4().hex[:6]}"
         self.decision: str | None = None
         self._db = db

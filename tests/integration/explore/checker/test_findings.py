@@ -16,7 +16,7 @@ import pytest
 from pydantic import BaseModel
 
 from pghc.errors import BadInput
-from pghc.explore._replication.regions import Regions
+from pghc.explore._replication.regions import ReplicatedRegions
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.exploring import exploring
 
@@ -711,12 +711,12 @@ def test_transactions_that_cannot_meet_are_not_played(explored, monkeypatch):
     }
     replicated, ticks = set(), []
 
-    def play(self, start, group, schedule, *arguments, play=Regions.play, like=None):
+    def play(self, start, group, schedule, *arguments, play=ReplicatedRegions.play, like=None):
         if len(schedule.orders) > 1:
             replicated.add(tuple(transaction.name for transaction in group))
         return play(self, start, group, schedule, *arguments)
 
-    monkeypatch.setattr(Regions, "play", play)
+    monkeypatch.setattr(ReplicatedRegions, "play", play)
     result = explored(transactions, played=lambda: ticks.append(1))
     assert replicated == {(name, name) for name in transactions}
     assert [case.transactions for case in result.cases if not case] == [("first", "first")]

@@ -59,7 +59,9 @@ def given(request):
         body = {"sql": str, "function": function_of, "application": operation_of}[request.param]
         bodies = {f"t{number}": body(text) for number, text in enumerate(texts)}
         return (
-            sources.read([], (), config.Settings(operations=bodies)) if body is operation_of else sources.read([bodies])
+            sources.read([], (), config.ExploreSettings(operations=bodies))
+            if body is operation_of
+            else sources.read([bodies])
         )
 
     return given

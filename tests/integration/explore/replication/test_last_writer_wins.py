@@ -12,14 +12,14 @@ import pytest
 from benchmarks.products import cases, comparison, programs
 from pghc.explore._input import sources
 from pghc.explore._model.history import Refusal
-from pghc.explore._model.products import PRODUCTS, REPLICATIONS, Rules
+from pghc.explore._model.products import PRODUCTS, REPLICATIONS, ProductRules
 from pghc.explore._model.rows import FIRST_ROWS
 from pghc.explore._model.schedule import in_turn
 from pghc.explore._postgres import row_sql, template
 from pghc.explore._postgres.row_sql import Sql
 from pghc.explore._replication import last_writer_wins
-from pghc.explore._replication.conflict_resolution import Arrival, Arriving, Fails
-from pghc.explore._replication.regions import Regions, connected, new_sites
+from pghc.explore._replication.conflict_resolution import Arriving, ArrivingTransaction, Fails
+from pghc.explore._replication.regions import ReplicatedRegions, connected, new_sites
 from tests.helpers.waiting import until
 
 SUITE = cases.suite([cases.RULES], range(40))
@@ -49,7 +49,7 @@ def emulating(server, name, **other_rules):
     scratch, catalog, databases = server
     product = PRODUCTS[name]._replace(rules=PRODUCTS[name].rules._replace(**other_rules))
     with last_writer_wins.linked(scratch, catalog, [site.database for site in databases[1:]], product) as links:
-        yield Regions(scratch.server.log, catalog, databases, name, links)
+        yield ReplicatedRegions(scratch.server.log, catalog, databases, name, links)
 
 
 def concurrent(regions, case):
@@ -221,9 +221,9 @@ DECIDING = {
 
 
 @pytest.mark.exhaustive("the real product does not change")
-@pytest.mark.parametrize("rule", Rules._fields)
+@pytest.mark.parametrize("rule", ProductRules._fields)
 def test_the_comparison_fails_with_any_other_value_of_a_rule(server, compared, rule):
-    values = set(get_args(get_type_hints(Rules)[rule]) or (True, False))
+    values = set(get_args(get_type_hints(ProductRules)[rule]) or (True, False))
     for value in values - {getattr(PRODUCTS["pglogical"].rules, rule)}:
         assert any(disagrees(server, compared, case, **{rule: value}) for case in DECIDING[rule]), value
 
@@ -238,27 +238,27 @@ def a_delete_loses_to_a_newer_row(monkeypatch):
             if local.writer not in arrival._arriving.newer:
                 row_sql.delete(target, row_sql.at(local.place)).run(arrival._admin)
 
-    monkeypatch.setattr(Arrival, "_delete", delete)
+    monkeypatch.setattr(ArrivingTransaction, "_delete", delete)
 
 
 def a_delete_of_a_missing_row_fails(monkeypatch):
-    usual = Arrival._delete
+    usual = ArrivingTransaction._delete
 
     def delete(arrival, target, write):
         if not arrival._find(target, target.identity, write.old):
             raise Fails(Refusal("missing row", target.table.name, "missing"))
         usual(arrival, target, write)
 
-    monkeypatch.setattr(Arrival, "_delete", delete)
+    monkeypatch.setattr(ArrivingTransaction, "_delete", delete)
 
 
 def large_values_are_sent(monkeypatch):
-    usual = Arrival._update
+    usual = ArrivingTransaction._update
 
     def update(arrival, target, write):
         usual(arrival, target, write._replace(new=arrival.row(write).cells))
 
-    monkeypatch.setattr(Arrival, "_update", update)
+    monkeypatch.setattr(ArrivingTransaction, "_update", update)
 
 
 def all_replica_triggers_fire(monkeypatch):

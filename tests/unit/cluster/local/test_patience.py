@@ -94,7 +94,9 @@ def test_a_late_answer_is_awaited_again_only_on_a_busy_machine(monkeypatch, load
 
 def test_a_server_that_listens_and_works_hard_extends_the_wait_for_an_idle_one(monkeypatch):
     set_load(monkeypatch, 0)
-    monkeypatch.setattr(_patience, "_work_of", lambda process: _patience._Work(process.cores * time.monotonic(), 0))
+    monkeypatch.setattr(
+        _patience, "_work_of", lambda process: _patience._ProcessUsage(process.cores * time.monotonic(), 0)
+    )
 
     async def wait():
         patience, never = Patience(), asyncio.Event()

@@ -4,9 +4,9 @@ import pytest
 
 from pghc.explore._analysis.assumptions import Assumed, Premise, premises_of
 from pghc.explore._checker.survey import Survey
-from pghc.explore._model.evidence import Evidence
+from pghc.explore._model.evidence import SearchEvidence
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import in_turn, serial
 from pghc.explore._model.schema import Schema, Table
 from tests.helpers.exploring import check_of, played
@@ -16,8 +16,8 @@ MEMBERS = Table("member", ("name",), ("name",), unique=(("name",),))
 
 @pytest.mark.parametrize("groups", [[], [{"a", "b"}]], ids=["anywhere", "in one group"])
 def test_two_inserts_with_different_keys_are_only_assumed_to_miss_each_other(groups):
-    effects = [Effect(((Row(MEMBERS, (name,)), 1),), sql=frozenset({"insert"})) for name in ("ann", "bob")]
+    effects = [Effect(((TableRow(MEMBERS, (name,)), 1),), sql=frozenset({"insert"})) for name in ("ann", "bob")]
     serial_runs = [played(serial(order), effects) for order in [(0, 1), (1, 0)]]
     check = check_of(serial_runs, [played(schedule, effects) for schedule in in_turn(2)])
-    survey = Survey(Evidence(Schema({"member": MEMBERS}), check.trial.transactions, together=True), [check])
+    survey = Survey(SearchEvidence(Schema({"member": MEMBERS}), check.trial.transactions, together=True), [check])
     assert Premise(Assumed.OTHER_ROWS, ("member",), (("a", "b"),)) in premises_of([survey], groups)

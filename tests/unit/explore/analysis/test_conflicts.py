@@ -7,14 +7,14 @@ import pytest
 from pghc.explore._analysis.conflicts import conflicts_of
 from pghc.explore._checker.outcome import Witness
 from pghc.explore._input.accept import entry_of
-from pghc.explore._model.anomaly import Anomaly, Kind
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.transaction import Transaction
 
 
 def outcome(names, replication="postgres", formerly=()):
-    witness = Witness(Anomaly(Kind.READER, "item", formerly=formerly), None, 0)
-    trial = Trial(list(map(Transaction, names)), replication=replication)
+    witness = Witness(RunAnomaly(AnomalyKind.READER, "item", formerly=formerly), None, 0)
+    trial = PlayedGroup(list(map(Transaction, names)), replication=replication)
     return SimpleNamespace(trial=trial, witnesses=lambda _: [witness], collisions=())
 
 

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 from pghc.explore._analysis.ignore_offer import decides_nothing
 from pghc.explore._checker.serializability import Check
-from pghc.explore._model.evidence import Evidence, Runs, Trial
-from pghc.explore._model.history import Clock, Effect
-from pghc.explore._model.rows import UNCHANGED, Row
+from pghc.explore._model.evidence import PlayedGroup, Runs, SearchEvidence
+from pghc.explore._model.history import Effect, TransactionTimes
+from pghc.explore._model.rows import UNCHANGED, TableRow
 from pghc.explore._model.schedule import in_turn, serial
 from pghc.explore._model.schema import Schema, Table
 from pghc.explore._model.times_and_uuids import SECOND
@@ -26,14 +26,14 @@ def is_offered(checks=(), is_lost=False):
     def stamping(schedule):
         now = next(times)
         text = datetime.fromtimestamp(now / SECOND, UTC).isoformat()
-        changes = (Row(table, ("1", None)), -1), (Row(table, ("1", text)), 1)
-        return played(schedule, [Effect(changes, clock=Clock(now, now, now + 5_000))])
+        changes = (TableRow(table, ("1", None)), -1), (TableRow(table, ("1", text)), 1)
+        return played(schedule, [Effect(changes, clock=TransactionTimes(now, now, now + 5_000))])
 
     first, run, last = map(stamping, [serial((0,)), in_turn(1)[0], serial((0,))])
     if is_lost:
         run = replace(run, states=run.states | {run.schedule.steps()[-1]: UNCHANGED})
-    trial = Trial([Transaction("a")], Runs([[first], [last]], [run]))
-    evidence = Evidence(Schema({"account": table}, {"account": [("public", "account")]}), trial.transactions)
+    trial = PlayedGroup([Transaction("a")], Runs([[first], [last]], [run]))
+    evidence = SearchEvidence(Schema({"account": table}, {"account": [("public", "account")]}), trial.transactions)
     survey = SimpleNamespace(evidence=evidence, checks=[Check(trial)], behaviours=[])
     return decides_nothing(Column("account", "seen"), [survey])
 

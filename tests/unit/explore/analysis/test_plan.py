@@ -10,10 +10,10 @@ from pghc.explore import Result
 from pghc.explore._analysis.conflicts import conflicts_of
 from pghc.explore._analysis.plan import groups_for
 from pghc.explore._checker.outcome import Witness
-from pghc.explore._model.anomaly import Anomaly, Kind
-from pghc.explore._model.evidence import Trial
-from pghc.explore._model.history import Effect, ReadSet, Run
-from pghc.explore._model.rows import Row, net
+from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly
+from pghc.explore._model.evidence import PlayedGroup
+from pghc.explore._model.history import Effect, PlayedRun, ReadSet
+from pghc.explore._model.rows import TableRow, net
 from pghc.explore._model.schedule import in_turn, serial
 from pghc.explore._model.schema import Table
 from pghc.explore._model.transaction import Transaction
@@ -27,7 +27,7 @@ programs = st.lists(st.tuples(st.integers(0, 2), st.integers(0, 2), st.integers(
 
 
 def update(table, old, new):
-    return (Row(TABLES[table], ("1", str(old))), -1), (Row(TABLES[table], ("1", str(new))), 1)
+    return (TableRow(TABLES[table], ("1", str(old))), -1), (TableRow(TABLES[table], ("1", str(new))), 1)
 
 
 def on_tables(programs, schedule):
@@ -41,7 +41,7 @@ def on_tables(programs, schedule):
             effects[step.transaction] = Effect(changes, reads=ReadSet(frozenset([TABLES[source].name])))
         values[target] = written[step.transaction]
         states[step] = net(change for table, value in enumerate(values) for change in update(table, 0, value))
-    return Run(schedule, effects, states)
+    return PlayedRun(schedule, effects, states)
 
 
 @settings(max_examples=8, derandomize=True, deadline=None)
@@ -67,9 +67,9 @@ def outcome(names, is_wrong=disagree, replication="postgres", ordered=""):
 
     def witnesses(admits):
         is_seen = is_wrong(list(filter(admits, in_turn(len(names)))))
-        return [Witness(Anomaly(Kind.ROW, "item"), None, 0)] if is_seen else []
+        return [Witness(RunAnomaly(AnomalyKind.ROW, "item"), None, 0)] if is_seen else []
 
-    trial = Trial([Transaction(name, is_ordered=name in ordered) for name in names], replication=replication)
+    trial = PlayedGroup([Transaction(name, is_ordered=name in ordered) for name in names], replication=replication)
     return Mock(trial=trial, witnesses=witnesses, collisions=())
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from pghc.explore._analysis.plan import held_back
 from pghc.explore._checker.warnings.behaviour import Behaviour
-from pghc.explore._model.evidence import Evidence
+from pghc.explore._model.evidence import SearchEvidence
 from pghc.explore._model.schema import Schema
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.usage import Usage
@@ -15,7 +15,7 @@ from pghc.explore._model.warning import Caveat, Sign, WarningKind
 USAGE = {"reprice": Usage(writes={"price"}), "sell": Usage(writes={"sale"})}
 OPERATIONS = list(map(Transaction, USAGE))
 SURVEY = SimpleNamespace(
-    usage=USAGE, evidence=Evidence(Schema(), OPERATIONS), behaviours=list(map(Behaviour, OPERATIONS))
+    usage=USAGE, evidence=SearchEvidence(Schema(), OPERATIONS), behaviours=list(map(Behaviour, OPERATIONS))
 )
 
 

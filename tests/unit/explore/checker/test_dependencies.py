@@ -2,11 +2,11 @@
 
 from pghc.explore._checker.dependencies import Dependencies
 from pghc.explore._model.history import Effect, ReadSet
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import serial
 from tests.helpers.exploring import NOTES, played
 
-ROW = Row(NOTES, ("new",))
+ROW = TableRow(NOTES, ("new",))
 INSERT = Effect(((ROW, 1),))
 
 

@@ -5,12 +5,12 @@ import pytest
 from pghc.explore._checker.dependencies import Dependencies
 from pghc.explore._checker.discard_rule import Discard, Discarded, violations
 from pghc.explore._model.history import Effect, ReadSet
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import serial
 from pghc.explore._model.values import AnswerField, Column
 from tests.helpers.exploring import NOTES, played
 
-WRITER = Effect(((Row(NOTES, ("new",)), 1),))
+WRITER = Effect(((TableRow(NOTES, ("new",)), 1),))
 #: It reads the writer's table, but not the writer's row.
 READER = Effect(reads=ReadSet(frozenset(["note"]), watched=frozenset(["note"])))
 RUNS = [played(serial((0, 1)), [WRITER, READER])]

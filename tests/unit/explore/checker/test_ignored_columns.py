@@ -4,8 +4,8 @@ import pytest
 
 from pghc.explore._checker.ignored_columns import Mask
 from pghc.explore._executors import answers
-from pghc.explore._model.history import Clock, Effect, ReadSet, Run
-from pghc.explore._model.rows import Row
+from pghc.explore._model.history import Effect, PlayedRun, ReadSet, TransactionTimes
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import serial
 from pghc.explore._model.schema import Table
 from pghc.explore._model.times_and_uuids import SECOND
@@ -24,11 +24,11 @@ from pghc.explore._report.values import answer
     ],
 )
 def test_an_answer_hides_only_what_is_surely_ignored(output, masked):
-    account = Row(
+    account = TableRow(
         Table("account", ("id", "last_login", "visits", "note")), ("1", "2026-01-01 00:00:00.1234+00", "7", "")
     )
-    changes = ((account, 1), (Row(Table("order", ("note",)), ("x",)), 1))
-    run = Run(
+    changes = ((account, 1), (TableRow(Table("order", ("note",)), ("x",)), 1))
+    run = PlayedRun(
         serial((0,)), {0: Effect(changes, answers.of_command(0, output), reads=ReadSet(frozenset(["account"])))}, {}
     )
     mask = Mask({("account", column) for column in ("last_login", "visits", "note")}, run.effects.values())
@@ -37,8 +37,8 @@ def test_an_answer_hides_only_what_is_surely_ignored(output, masked):
 
 def test_an_answer_keeps_an_ignored_time_that_another_column_has_too():
     now = "2026-01-01 00:00:00.123+00"
-    row = Row(Table("account", ("seen", "paid")), (now, now))
-    run = Run(serial((0,)), {0: Effect(((row, 1),), answers.of_command(0, f"at {now}"))}, {})
+    row = TableRow(Table("account", ("seen", "paid")), (now, now))
+    run = PlayedRun(serial((0,)), {0: Effect(((row, 1),), answers.of_command(0, f"at {now}"))}, {})
     assert Mask({("account", "seen")}, run.effects.values()).over(run).answers == run.answers
 
 
@@ -55,9 +55,9 @@ def test_an_answer_keeps_an_ignored_time_that_another_column_has_too():
 def test_a_second_that_equals_an_ignored_time_by_coincidence_is_not_hidden(stored, shown, is_hidden):
     effects = []
     for second, in_row, in_answer in zip((1, 2), stored, shown, strict=True):
-        row = Row(Table("visit", ("at",)), (f"1970-01-01 00:00:{in_row}",))
-        clock = Clock(second * SECOND, second * SECOND, second * SECOND + SECOND // 2)
+        row = TableRow(Table("visit", ("at",)), (f"1970-01-01 00:00:{in_row}",))
+        clock = TransactionTimes(second * SECOND, second * SECOND, second * SECOND + SECOND // 2)
         effects.append(Effect(((row, 1),), answers.of_value(f"1970-01-01T00:00:{in_answer}Z"), clock=clock))
     mask = Mask({("visit", "at")}, iter(effects))
-    masked = [mask.over(Run(serial((0,)), {0: effect}, {})).answers[0] for effect in effects]
+    masked = [mask.over(PlayedRun(serial((0,)), {0: effect}, {})).answers[0] for effect in effects]
     assert ["<ignored>" in answer(one) for one in masked] == is_hidden

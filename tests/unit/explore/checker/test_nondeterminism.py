@@ -5,7 +5,7 @@ import pytest
 from pghc.explore._checker.discard_rule import Discard, Discarded
 from pghc.explore._checker.nondeterminism import choosers, noise_in, varying_fields, without_noise
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import serial
 from pghc.explore._model.schema import Table
 from pghc.explore._model.values import Column
@@ -16,7 +16,7 @@ SAYS = Column("note", "says")
 
 def left_to_chance(table, *values):
     """The fields that vary apart from noise, if each repeat of one transaction inserts one of the values."""
-    runs = [played(serial((0,)), [Effect(((Row(table, (value,)), 1),))]) for value in values]
+    runs = [played(serial((0,)), [Effect(((TableRow(table, (value,)), 1),))]) for value in values]
     return varying_fields(without_noise(noise_in(runs), run) for run in runs)
 
 

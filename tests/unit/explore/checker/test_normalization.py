@@ -9,7 +9,7 @@ from pghc.explore._checker.discard_rule import Discarded
 from pghc.explore._checker.normalization import normalized
 from pghc.explore._executors import answers
 from pghc.explore._model.evidence import Runs
-from pghc.explore._model.history import Clock, Effect, Run
+from pghc.explore._model.history import Effect, PlayedRun, TransactionTimes
 from pghc.explore._model.schedule import serial
 from pghc.explore._model.times_and_uuids import SECOND
 from pghc.explore._report.values import text_of
@@ -47,7 +47,7 @@ TOKENS = ("Zm9vYmFy+/c2VjcmV0MQ==", "b3RoZXI/+dG9rZW5zMg0=")
 
 def named_answer(*answers):
     """The first of these answers of one transaction, as the judge compares it."""
-    runs = [Run(serial((0,)), {0: Effect(answer=answer)}, {}) for answer in answers]
+    runs = [PlayedRun(serial((0,)), {0: Effect(answer=answer)}, {}) for answer in answers]
     return "".join(text_of(value) for _, value in first_normalized(runs).fields())
 
 
@@ -93,7 +93,7 @@ def test_a_time_is_the_present_only_if_the_clock_explains_it_in_all_runs(offsets
     for number, offset in enumerate(offsets):
         began = 1_800_000_000 * SECOND + number * 1_300_000
         text = datetime.fromtimestamp((began + 1_234) / SECOND + offset, UTC).isoformat(timespec=digits)
-        effect = Effect(answer=answers.of_value(text), clock=Clock(began + 7, began, began + 5_000))
+        effect = Effect(answer=answers.of_value(text), clock=TransactionTimes(began + 7, began, began + 5_000))
         passes.append([played(serial((0,)), [effect])])
     assert [discard.what for discard in normalized(Runs(passes), "a")[1]] == [what]
 

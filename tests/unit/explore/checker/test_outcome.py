@@ -1,6 +1,6 @@
 """Right rows alone do not make a group safe."""
 
-from pghc.explore._checker.outcome import Outcome
+from pghc.explore._checker.outcome import GroupOutcome
 from pghc.explore._executors import answers
 from pghc.explore._model.history import Effect
 from pghc.explore._model.schedule import in_turn, serial
@@ -19,10 +19,10 @@ def answering(answer):
 
 def test_an_untested_transaction_is_unknown_under_every_delivery():
     check = answering(lambda _: "refused")
-    assert set(Outcome(check).findings.values()) == {"safe"}
-    assert set(Outcome(check, untested=("a",)).findings.values()) == {"unknown"}
+    assert set(GroupOutcome(check).findings.values()) == {"safe"}
+    assert set(GroupOutcome(check, untested=("a",)).findings.values()) == {"unknown"}
 
 
 def test_answers_that_no_serial_order_gives_are_a_finding():
-    findings = Outcome(answering(lambda seen: "second" if seen else "first")).findings
+    findings = GroupOutcome(answering(lambda seen: "second" if seen else "first")).findings
     assert (findings["plain"], findings["total"]) == ("unserial", "safe")

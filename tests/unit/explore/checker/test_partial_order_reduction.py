@@ -9,25 +9,25 @@ import pytest
 from pghc.explore._checker.partial_order_reduction import commuting, footprint
 from pghc.explore._executors.contract import completed
 from pghc.explore._model import sql_text
-from pghc.explore._model.evidence import Runs, Trial
+from pghc.explore._model.evidence import PlayedGroup, Runs
 from pghc.explore._model.history import Effect, Loss, ReadSet
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import Schedule, Step, in_turn, serial
-from pghc.explore._model.schema import Position, Schema, Table
+from pghc.explore._model.schema import Schema, SequencePosition, Table
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._search.engine import Search
 from pghc.explore._search.listener import Listener
 from tests.helpers.exploring import check_of, played
 
 NOTE = Table("note", ("id", "says"), ("id",), unique=(("id",),))
-SCHEMA = Schema(sequences={"ticket_seq": Position("ticket_seq", 1, False)})
+SCHEMA = Schema(sequences={"ticket_seq": SequencePosition("ticket_seq", 1, False)})
 PAIR = [Transaction("a"), Transaction("b")]
 TOTAL = Schedule((0, 1), ((0, 1), (0, 1), (0, 1)))
 SERIAL = [serial(order) for order in permutations((0, 1))]
 
 
 def inserts(key, table=NOTE, says="hello", **more):
-    return Effect(((Row(table, (str(key), says)), 1),), **more)
+    return Effect(((TableRow(table, (str(key), says)), 1),), **more)
 
 
 def footprint_of(trouble=lambda run: run, **more):
@@ -39,7 +39,7 @@ def footprint_of(trouble=lambda run: run, **more):
 
 def is_skipped(*effects, by_product=False):
     runs = [played(schedule, effects) for schedule in SERIAL]
-    return commuting(Trial(PAIR, Runs([runs]), "spock" if by_product else "postgres")) == "yes"
+    return commuting(PlayedGroup(PAIR, Runs([runs]), "spock" if by_product else "postgres")) == "yes"
 
 
 def stopped(run):
@@ -56,7 +56,7 @@ def test_a_plain_insert_uses_only_its_table():
     [
         stopped,
         lambda run: replace(run, unmatched="a trigger fires otherwise"),
-        lambda run: replace(run, losses={Step(1, 0): (Loss("discarded", Row(NOTE, ("1", "")), "insert"),)}),
+        lambda run: replace(run, losses={Step(1, 0): (Loss("discarded", TableRow(NOTE, ("1", "")), "insert"),)}),
     ],
     ids=["stopped", "unmatched", "lost"],
 )
@@ -114,7 +114,7 @@ def test_a_token_may_hide_that_its_transaction_has_read_the_row_of_another(reads
     runs = []
     for schedule, token in zip(SERIAL, tokens, strict=True):
         runs.append(played(schedule, [inserts(1, log, token, reads=reads), inserts(2)]))
-    assert (commuting(Trial(PAIR, Runs([runs]))) == "yes") == may_skip
+    assert (commuting(PlayedGroup(PAIR, Runs([runs]))) == "yes") == may_skip
 
 
 def test_three_operations_run_although_their_first_two_clients_share_no_table():

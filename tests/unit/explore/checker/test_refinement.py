@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from pghc.explore._checker.refinement import Need, judged
-from pghc.explore._model.evidence import Runs, Trial
+from pghc.explore._model.evidence import PlayedGroup, Runs
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import in_turn, serial
 from pghc.explore._model.transaction import Transaction
 from tests.helpers.exploring import NOTES, played
@@ -17,9 +17,9 @@ AT_NOON = "2030-01-01 12:00:00"
 
 def needs(values, *, may_skip=False, replication="postgres", **facts):
     """Each transaction inserts its value in every run."""
-    effects = [Effect(((Row(NOTES, (value,)), 1),), **facts) for value in values]
+    effects = [Effect(((TableRow(NOTES, (value,)), 1),), **facts) for value in values]
     one_pass = [played(serial(order), effects) for order in [(0, 1), (1, 0)]]
-    trial = Trial([Transaction("a"), Transaction("b")], Runs([one_pass]), replication)
+    trial = PlayedGroup([Transaction("a"), Transaction("b")], Runs([one_pass]), replication)
     done = []
     while isinstance(answer := judged(trial, frozenset(), done, may_skip=may_skip), Need):
         assert answer not in done

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from pghc.explore._checker.serializability import Check, explains
 from pghc.explore._executors import answers
 from pghc.explore._model.anomaly import rank
-from pghc.explore._model.history import Effect, Loss, Run
-from pghc.explore._model.rows import UNCHANGED, Row, net
+from pghc.explore._model.history import Effect, Loss, PlayedRun
+from pghc.explore._model.rows import UNCHANGED, TableRow, net
 from pghc.explore._model.schedule import Schedule, Step, deliveries, in_turn, serial
 from pghc.explore._model.schema import Table
 from pghc.explore._model.values import IGNORED
@@ -28,7 +28,7 @@ programs = st.lists(
 
 def on_cells(programs, schedule):
     def row(cell, value):
-        return Row(CELLS, (str(cell), str(value)))
+        return TableRow(CELLS, (str(cell), str(value)))
 
     regions, effects, states, written = [[0, 0, 0] for _ in schedule.orders], {}, {}, {}
     for step in schedule.steps():
@@ -40,7 +40,7 @@ def on_cells(programs, schedule):
             effects[step.transaction] = Effect(changes, answer)
         cells[target] = written[step.transaction]
         states[step] = net(each for cell in range(3) for each in ((row(cell, 0), -1), (row(cell, cells[cell]), 1)))
-    return Run(schedule, effects, states)
+    return PlayedRun(schedule, effects, states)
 
 
 def judged(programs):
@@ -83,7 +83,7 @@ def test_a_link_has_stopped_unless_the_column_admits_a_delivery_that_frees_it():
     _, runs, serial = judged(programs)
     run = on_cells(programs, overtaking)
     states = {step: state for step, state in run.states.items() if step.region != 2}
-    blocked = Run(overtaking, run.effects, states, Step(2, 1))
+    blocked = PlayedRun(overtaking, run.effects, states, Step(2, 1))
     judge = check_of(serial, [blocked, *(each for each in runs if each != run)])
     assert judge.finding(lambda _: True) == "safe"
     assert judge.finding(lambda schedule: not schedule.is_total) == "stops"
@@ -101,7 +101,7 @@ def blocked(run, step):
     """The run up to the step, which Postgres cannot apply."""
     past = run.schedule.past([step])[:-1]
     effects = {each.transaction: run.effects[each.transaction] for each in past}
-    return Run(run.schedule, effects, {each: run.states[each] for each in past}, step)
+    return PlayedRun(run.schedule, effects, {each: run.states[each] for each in past}, step)
 
 
 def test_a_link_has_stopped_if_only_a_transaction_that_may_never_run_frees_it():
@@ -118,7 +118,7 @@ def test_a_link_has_stopped_if_it_is_freed_only_where_a_transaction_saw_other_ro
 def test_if_the_order_of_commits_matters_no_other_order_frees_a_link(all_clocks, finding):
     whole = two((0, 1), (1, 0), (1, 0))
     states = {step: state for step, state in whole.states.items() if step.region != 2}
-    stopped = Run(whole.schedule, whole.effects, states, Step(2, 1))
+    stopped = PlayedRun(whole.schedule, whole.effects, states, Step(2, 1))
     freed = two((0, 1), (1, 0), (0, 1))
     freed = replace(freed, effects=dict(reversed(freed.effects.items())))
     assert judge(stopped, freed, all_clocks=all_clocks).finding(lambda _: True) == finding
@@ -131,7 +131,7 @@ def test_a_run_that_the_emulation_may_not_match_is_unknown_even_in_total_order()
 
 
 def test_a_lost_row_is_masked_like_any_other():
-    run = replace(two((0, 1), (1, 0), (0, 1)), losses={Step(0, 1): (Loss("older", Row(NOTES, ("b",)), "insert"),)})
+    run = replace(two((0, 1), (1, 0), (0, 1)), losses={Step(0, 1): (Loss("older", TableRow(NOTES, ("b",)), "insert"),)})
     (verdict,) = Check(judge(run).trial, frozenset(NOTES.fields)).verdicts
     assert verdict.run.losses[Step(0, 1)][0].row.values == (IGNORED,)
     assert verdict.raw == run
@@ -154,7 +154,7 @@ def test_total_order_makes_a_random_choice_safe_only_if_no_sequence_is_shared(sh
 
 def test_a_stop_that_the_emulation_may_not_match_is_not_taken_for_a_wait():
     def idle(schedule):
-        return Run(schedule, {0: Effect(), 1: Effect()}, dict.fromkeys(schedule.steps(), UNCHANGED))
+        return PlayedRun(schedule, {0: Effect(), 1: Effect()}, dict.fromkeys(schedule.steps(), UNCHANGED))
 
     def finding(stopped):
         alone = [idle(serial(order)) for order in ((0, 1), (1, 0))]

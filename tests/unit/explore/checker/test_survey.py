@@ -1,19 +1,19 @@
 """What the search for start states has seen or missed reaches the result."""
 
 from pghc.explore._checker.survey import Survey
-from pghc.explore._model.evidence import Evidence, Observations, Reach
+from pghc.explore._model.evidence import Reach, SearchEvidence, UnrepeatableWork
 from pghc.explore._model.history import Effect
-from pghc.explore._model.rows import Row
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schedule import in_turn, serial
 from pghc.explore._model.schema import Schema
 from tests.helpers.exploring import NOTES, check_of, played
 
 
 def survey_with(reach):
-    effects = [Effect(((Row(NOTES, (text,)), 1),), sql=frozenset({"insert"})) for text in "xy"]
+    effects = [Effect(((TableRow(NOTES, (text,)), 1),), sql=frozenset({"insert"})) for text in "xy"]
     serial_runs = [played(serial(order), effects) for order in [(0, 1), (1, 0)]]
     check = check_of(serial_runs, [played(schedule, effects) for schedule in in_turn(2)])
-    return Survey(Evidence(Schema({"note": NOTES}), check.trial.transactions, reach=reach), [check])
+    return Survey(SearchEvidence(Schema({"note": NOTES}), check.trial.transactions, reach=reach), [check])
 
 
 def test_a_search_that_is_cut_short_leaves_two_writers_of_a_table_unknown():
@@ -22,6 +22,6 @@ def test_a_search_that_is_cut_short_leaves_two_writers_of_a_table_unknown():
 
 
 def test_a_second_database_on_a_later_state_is_told_and_is_no_warning():
-    survey = survey_with(Reach(6, observations=Observations(second_databases={"mail"})))
+    survey = survey_with(Reach(6, observations=UnrepeatableWork(second_databases={"mail"})))
     assert [each.name for each in survey.suspicions] == ["second database: mail"]
     assert survey.warnings == []

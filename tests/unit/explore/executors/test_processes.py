@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from pghc._host.processes import is_alive, sweep
-from pghc.explore._executors.application.processes import Command, Folder, _remove
+from pghc.explore._executors.application.processes import Folder, ShellCommand, _remove
 from tests.helpers.waiting import until
 
 PARENT = """
@@ -23,7 +23,7 @@ def test_a_child_with_a_session_and_an_environment_of_its_own_ends_with_the_comm
     folder = Folder(tmp_path)
     folder.running.mkdir()
     variables = os.environ | {"SCRATCH": str(folder.scratch), "PYTHON": sys.executable, "PARENT": PARENT}
-    command = Command('"$PYTHON" -c "$PARENT"', folder, tmp_path, variables, "serve")
+    command = ShellCommand('"$PYTHON" -c "$PARENT"', folder, tmp_path, variables, "serve")
     try:
         until("the child runs", lambda: command.output().endswith("\n"), 60)
         child = psutil.Process(int(command.output()))
@@ -37,13 +37,13 @@ def test_a_child_with_a_session_and_an_environment_of_its_own_ends_with_the_comm
 
 def sleeping(folder):
     folder.running.mkdir(exist_ok=True)
-    return Command("exec /bin/sleep 60", folder, folder.path, {"SCRATCH": str(folder.scratch)}, "serve")
+    return ShellCommand("exec /bin/sleep 60", folder, folder.path, {"SCRATCH": str(folder.scratch)}, "serve")
 
 
 def test_a_command_ends_alone_after_the_clock_has_stepped_back(tmp_path, monkeypatch):
     folder = Folder(tmp_path)
     seed, server = sleeping(folder), sleeping(folder)
-    unmarked = Command("exec /bin/sleep 60", folder, tmp_path, {}, "command")
+    unmarked = ShellCommand("exec /bin/sleep 60", folder, tmp_path, {}, "command")
     create_time, boot_time = psutil.Process.create_time, psutil.boot_time
     monkeypatch.setattr(psutil.Process, "create_time", lambda process: create_time(process) - 100)
     monkeypatch.setattr(psutil, "boot_time", lambda: boot_time() - 100)

@@ -9,8 +9,8 @@ from pghc.explore import Result, explore
 from pghc.explore._checker.serializability import Check
 from pghc.explore._exploration import Exploration
 from pghc.explore._input.accept import check_names, entry_of
-from pghc.explore._model.anomaly import Kind
-from pghc.explore._model.evidence import Trial
+from pghc.explore._model.anomaly import AnomalyKind
+from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.schema import Table
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.warning import Caveat, WarningKind
@@ -58,23 +58,23 @@ def test_a_name_that_cannot_occur_is_refused(name, message):
 def test_an_entry_for_a_name_with_a_comma_does_not_cover_a_part_of_that_name():
     operations = [*OPERATIONS, "pay"]
     entry = entry_of("key: item for pay, then ship", "", operations)
-    assert entry.covers(Kind.KEY, "item", ["pay, then ship"])
-    assert not entry.covers(Kind.KEY, "item", ["pay"])
+    assert entry.covers(AnomalyKind.KEY, "item", ["pay, then ship"])
+    assert not entry.covers(AnomalyKind.KEY, "item", ["pay"])
     assert not entry_of("untested: pay, then ship", "", operations).covers(WarningKind.UNTESTED, "pay", ())
-    assert entry_of("key: item for pay, then ship, pay", "", operations).covers(Kind.KEY, "item", operations[2:])
+    assert entry_of("key: item for pay, then ship, pay", "", operations).covers(AnomalyKind.KEY, "item", operations[2:])
 
 
 def test_a_name_with_a_comma_leaves_a_list_alone_that_only_begins_like_it():
     entry = entry_of("key: item for pay, ship order", "", ["pay", "ship order", "pay, ship"])
-    assert entry.covers(Kind.KEY, "item", ["pay", "ship order"])
+    assert entry.covers(AnomalyKind.KEY, "item", ["pay", "ship order"])
 
 
 def test_an_entry_covers_only_its_kind_its_subjects_and_its_operations():
     entry = entry_of("undone: item.price, item.stock for buy, search for items", "", OPERATIONS)
-    assert entry.covers(Kind.UNDONE, "item.stock", ["buy", "search for items"])
-    assert not entry.covers(Kind.COLUMN, "item.stock", ["buy"])
-    assert not entry.covers(Kind.UNDONE, "item.st", ["buy"])
-    assert not entry.covers(Kind.UNDONE, "item.stock", ["buy", "pay, then ship"])
+    assert entry.covers(AnomalyKind.UNDONE, "item.stock", ["buy", "search for items"])
+    assert not entry.covers(AnomalyKind.COLUMN, "item.stock", ["buy"])
+    assert not entry.covers(AnomalyKind.UNDONE, "item.st", ["buy"])
+    assert not entry.covers(AnomalyKind.UNDONE, "item.stock", ["buy", "pay, then ship"])
 
 
 def test_a_wrong_name_is_refused_before_a_server_starts(monkeypatch):
@@ -84,7 +84,7 @@ def test_a_wrong_name_is_refused_before_a_server_starts(monkeypatch):
 
 
 def result(names, accepted):
-    checks = [Check(Trial([Transaction(name)] * 2)) for name in names]
+    checks = [Check(PlayedGroup([Transaction(name)] * 2)) for name in names]
     return Result(
         summary_of(checks, [Caveat(WarningKind.COMMITS, name, commits=len(name)) for name in names], accepted)
     )
@@ -106,4 +106,4 @@ def test_many_like_warnings_stand_once_under_a_name_that_accepts_exactly_them():
 
 def test_the_manual_explains_every_kind_of_cause():
     page = (Path(__file__).parents[4] / "docs/explore/report.md").read_text()
-    assert [kind for kind in Kind if f"| `{kind.label}: " not in page] == []
+    assert [kind for kind in AnomalyKind if f"| `{kind.label}: " not in page] == []

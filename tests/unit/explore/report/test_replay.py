@@ -5,7 +5,7 @@ from itertools import permutations
 from types import SimpleNamespace
 
 from pghc.explore._input import sources
-from pghc.explore._model.history import Effect, Run
+from pghc.explore._model.history import Effect, PlayedRun
 from pghc.explore._model.schedule import REGIONS, anywhere
 from pghc.explore._report.replay import Replay
 
@@ -46,7 +46,7 @@ class Links:
 def test_the_replay_gives_every_schedule_of_three_without_luck():
     transactions = sources.read([{name: name for name in "012"}]).transactions
     for schedule in anywhere(3):
-        run = Run(schedule, dict.fromkeys(range(3), Effect()), {})
+        run = PlayedRun(schedule, dict.fromkeys(range(3), Effect()), {})
         source = Replay(run, schedule.steps(), [], transactions, {}).source()
         exec(source, {"lab": (lab := Links()), "SCHEMA": "", "print": id})  # noqa: S102
         assert tuple(map(tuple, lab.seen.values())) == schedule.orders, source

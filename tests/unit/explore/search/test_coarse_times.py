@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pghc.explore._model.history import Clock, Effect
-from pghc.explore._model.rows import Row
+from pghc.explore._model.history import Effect, TransactionTimes
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.schema import Schema, Table
 from pghc.explore._model.times_and_uuids import SECOND
 from pghc.explore._model.transaction import Transaction
@@ -23,7 +23,7 @@ def test_a_clock_that_shows_whole_seconds_looks_the_same_at_any_second(monkeypat
 
         def step(state, _):
             now = WHOLE_MINUTE + sum(elapsed)
-            return Effect(((Row(VISIT, (str(now),)), 1),), clock=Clock(*[now * SECOND + 7] * 3)), state
+            return Effect(((TableRow(VISIT, (str(now),)), 1),), clock=TransactionTimes(*[now * SECOND + 7] * 3)), state
 
         regions = SimpleNamespace(step=step, catalog=SimpleNamespace(schema=Schema({"visit": VISIT})))
         return Sampler(regions, [Transaction("visit")], ()).begin()[0].values

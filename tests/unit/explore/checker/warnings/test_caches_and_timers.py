@@ -1,14 +1,14 @@
 """A server may fill its cache in its first request."""
 
 from pghc.explore._checker.warnings.caches_and_timers import warnings
-from pghc.explore._model.evidence import Observations, Request
-from pghc.explore._model.rows import Row
+from pghc.explore._model.evidence import Request, UnrepeatableWork
+from pghc.explore._model.rows import TableRow
 from pghc.explore._model.warning import Sign
 from tests.helpers.exploring import NOTES
 
 
 def test_a_table_that_only_first_requests_read_counts_as_read_at_the_start():
-    commits = [[(Row(NOTES, ("x",)), 1)]]
+    commits = [[(TableRow(NOTES, ("x",)), 1)]]
     requests = [Request(1, commits, frozenset({"note"}), is_first=True), Request(1, commits, frozenset())]
-    found = warnings(Observations({"a": requests, "b": requests}), ())
+    found = warnings(UnrepeatableWork({"a": requests, "b": requests}), ())
     assert [(each.name, each.sign) for each in found] == [("stray read: note", Sign.READS_AT_START)]
