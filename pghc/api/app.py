@@ -296,6 +296,7 @@ def _json_row(row: Row) -> str:
 
 
 def _complete_openapi(app: FastAPI, settings: Settings) -> None:
+    """Add the schema of problem documents, and any need for a token, to the OpenAPI document."""
     generate = app.openapi
 
     def openapi() -> dict[str, Any]:
@@ -325,7 +326,7 @@ async def _on_http_exception(_: Request, error: Exception) -> Response:
 
 
 async def _on_surprise(request: Request, _: Exception) -> Response:
-    """A bug of this package, whose traceback is in the log. An append may have happened before it."""
+    """Answer 500 to a bug of this package, whose traceback is in the log. An append may have happened before it."""
     return problem(500, "surprise", "an unexpected error; see the node's log", definite=request.method != "POST")
 
 

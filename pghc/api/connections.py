@@ -13,7 +13,7 @@ MAX_HEAD_BYTES = 16_384
 
 
 class Connection(HttpToolsProtocol):
-    """Ends when a request takes more than ``seconds`` from its first byte to the end of its answer."""
+    """An HTTP connection that ends when a request takes over ``seconds`` from its first byte to its answer's end."""
 
     seconds = 60.0
     _timer: asyncio.TimerHandle | None = None

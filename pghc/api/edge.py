@@ -86,7 +86,10 @@ class Edge:
 
 
 async def _body_refusal(scope: Scope, receive: Receive) -> Response | None:
-    """No request has a body. A client that sends one expects something that does not happen."""
+    """The answer 413 if the request has a body, otherwise None.
+
+    No request has a body. A client that sends one expects something that does not happen.
+    """
     headers = dict(scope["headers"])
     body = headers.get(b"content-length", b"").strip(b"0")
     if b"transfer-encoding" in headers:

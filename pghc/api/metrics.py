@@ -64,17 +64,22 @@ class Metrics:
         self._numbered = threading.local()
 
     def step(self, name: str) -> None:
-        """The writer calls this after each step of an append, on the thread of that append."""
+        """Measure how long an append waits for the entries before it.
+
+        The writer calls this after each step of an append, on the thread of that append.
+        """
         if name in ("numbered", "locked"):
             self._numbered.at = time.monotonic()
         elif name == "waited" and (since := self._numbered.__dict__.pop("at", None)):
             self.wait_seconds.observe(time.monotonic() - since)
 
     def appended(self, seconds: float, *, known: bool) -> None:
+        """Count an acknowledged append and its duration. ``known``: its key was used before."""
         self.appends["known" if known else "ok"].inc()
         self.append_seconds.observe(seconds)
 
     def failed(self, error: PghcError) -> None:
+        """Count an append that ended with ``error``."""
         self.appends["definite" if error.definite else "indefinite"].inc()
 
     def observed(self, node: str, cursor: Cursor | None, primary: Cursor | None) -> None:

@@ -52,6 +52,7 @@ def _page(text: str, policy: str) -> Response:
 
 
 def _hash(inline: str) -> str:
+    """The entry of a Content-Security-Policy that allows this inline script or style."""
     return f"'sha256-{b64encode(sha256(inline.encode()).digest()).decode()}'"
 
 

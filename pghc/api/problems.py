@@ -78,6 +78,7 @@ def problem_of(error: PghcError, request: str | None = None) -> Response:
 
 
 def described(statuses: Sequence[int]) -> dict[int | str, dict[str, Any]]:
+    """The OpenAPI descriptions of problem documents with these statuses."""
     example = {
         "type": "urn:pghc:unavailable",
         "title": "Unavailable",

@@ -30,7 +30,7 @@ log = logging.getLogger("pghc.api")
 
 
 class Server(uvicorn.Server):
-    """Says in the log on which port it listens."""
+    """A uvicorn server that logs the port on which it listens."""
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         await super().startup(sockets)

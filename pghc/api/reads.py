@@ -39,7 +39,7 @@ class NeverGiven(PghcError):
 
 
 class Reads:
-    """The databases of one region. ``ordering``: how the node's writer orders the chain."""
+    """Reads the chain from the databases of one region. ``ordering``: how the node's writer orders the chain."""
 
     def __init__(self, view: View, metrics: Metrics, ordering: str) -> None:
         self.cursors: dict[str, Cursor | None] = {}  # of each server, as of the last look; None: it did not answer
@@ -55,7 +55,7 @@ class Reads:
 
     @property
     def readable(self) -> bool:
-        """Some server of the region answered the last time."""
+        """Whether some server of the region answered the last time."""
         return any(cursor is not None for cursor in list(self.cursors.values()))  # other threads add to it
 
     def close(self) -> None:

@@ -68,7 +68,7 @@ class Service:
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     async def _open_writer(self) -> None:
-        """Try until the servers answer. An error that no retry can mend ends the attempts."""
+        """Open the writer, and retry until the servers answer. An error that no retry can mend ends the attempts."""
         loop, pause = asyncio.get_running_loop(), SOON
         while not self._opened:
             retry = False
@@ -149,6 +149,7 @@ class Service:
         raise self.unknown("did not end in time")
 
     def unknown(self, why: str) -> Indefinite:
+        """The error for an append that may have happened."""
         return Indefinite(
             f"{self.view.region}: this append {why}; it may have happened",
             "Retry with the same key, here or at another region's node: it happens once",
@@ -170,5 +171,5 @@ class Service:
 
     @property
     def writable(self) -> bool:
-        """The writer is open, and the primary answered the last time."""
+        """Whether the writer is open, and the primary answered the last time."""
         return self._opened is not None and self.reads.cursors.get(self.reads.primary) is not None

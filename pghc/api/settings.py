@@ -37,7 +37,7 @@ class Settings:
     live_page: str = ""
 
     def __post_init__(self) -> None:
-        """Raises `BadInput`."""
+        """Check the settings. Raises `BadInput`."""
         check_name(self.writer)
         if self.token and not re.fullmatch(r"[!-~]{16,512}", self.token):
             raise BadInput("the API's token must be 16 to 512 visible ASCII characters")

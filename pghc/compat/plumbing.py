@@ -84,7 +84,7 @@ def open_primary(view: View, *, timeout: float = 5.0) -> AbstractContextManager[
 
 
 def bounded(timeout: float) -> float:
-    """``timeout``, if an append may be given so long: see `deadline_after`."""
+    """Return ``timeout`` after checking that an append may be given so long. See `deadline_after`."""
     deadline_after(timeout)
     return timeout
 

@@ -58,7 +58,7 @@ class Child(Protocol):
 
 
 class Processes(Children):
-    """`Children` with the method that loaded a module before processes were forked."""
+    """Extends `Children` by the method that loaded a module before processes were forked."""
 
     def preload(self, module: str) -> None:
         """Does nothing."""
@@ -95,7 +95,7 @@ def find_tools(progress: Progress, *, archive: bool = True) -> Tools:
 
 
 class Deployment(LocalDeployment):
-    """`LocalDeployment` with the methods that `Creation` and `Readiness` have now."""
+    """Extends `LocalDeployment` by the methods that `Creation` and `Readiness` have now."""
 
     def __init__(self, cluster: Cluster, tools: today.Tools, processes: Children, logs: Path) -> None:
         super().__init__(cluster, tools, processes, logs)
@@ -135,7 +135,7 @@ class Deployment(LocalDeployment):
 
 @contextmanager
 def ahead() -> Iterator[None]:
-    """`launch` starts the supervisor when it is needed."""
+    """Prepare this process's environment, and start nothing. `launch` starts the supervisor when it is needed."""
     environments.prepare()
     yield
 

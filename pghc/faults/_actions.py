@@ -12,7 +12,10 @@ ABILITIES: dict[str, type] = {"kill": CanKill, "pause": CanPause, "link": CanPar
 
 
 class Action(NamedTuple):
-    """An action on links sets their ``state`` or delay. Any other calls the backend's method of the same name."""
+    """A fault or a repair, with the ability that it needs of a backend.
+
+    An action on links sets their ``state`` or delay. Any other calls the backend's method of the same name.
+    """
 
     ability: str
     parameters: tuple[str, ...] = ("source", "target")

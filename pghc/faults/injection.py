@@ -123,6 +123,7 @@ class Faults:
         yield from self._links("slow", source, target, delay_ms)
 
     def _server(self, fault: str, repair: str, node: str) -> Iterator[None]:
+        """Inject a fault into a server, yield once, and repair the server."""
         name = able(self._backend, fault).topology.node(node).name
         try:
             act(self._backend, fault, name)
@@ -131,6 +132,7 @@ class Faults:
             act(self._backend, repair, name)
 
     def _links(self, fault: str, source: str, target: str, *delay_ms: float) -> Iterator[None]:
+        """Inject a fault into the links between two regions, yield once, and restore the links."""
         backend = able(self._backend, fault)
         for name in (source, target):
             backend.topology.region(name)

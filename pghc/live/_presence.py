@@ -32,7 +32,10 @@ class Presence:
             self._shell.events.register(event, listener)
 
     def has_view(self) -> bool:
-        """A kernel may not hear a view while it runs a cell, so a view stays open until that cell ends."""
+        """Whether a view of the widget counts as open.
+
+        A kernel may not hear a view while it runs a cell, so a view stays open until that cell ends.
+        """
         return time.monotonic() < self._view_until or (self._cell_runs and self._had_view)
 
     def view_has_asked(self) -> None:

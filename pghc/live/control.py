@@ -29,7 +29,7 @@ MOST_SECONDS, MOST_CLIENTS, MOST_DELAY = 600, 20, 2_000
 
 
 class Saying(NamedTuple):
-    """How to do the same without the page. Names in braces are arguments of the order."""
+    """The command and the Python code that do what a button does. Names in braces are arguments of the order."""
 
     command: str
     python: str
@@ -213,6 +213,7 @@ class Control:
             raise
 
     def _hold(self, crew: runs.Crew) -> None:
+        """Stream the clients' reports, and let `stop` reach the clients, until the run ends."""
         crew.watch(lambda report: self._stream.put(make("clients", **report)))
         self._crew = crew
         if self._stopping:

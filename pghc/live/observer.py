@@ -144,6 +144,7 @@ class Observer:
         self._ordered.set()
 
     def wait(self, seconds: float) -> bool:
+        """Wait until the observer is closed, at most this long. Returns whether it is closed."""
         return self._stop.wait(seconds)
 
     @property
@@ -165,7 +166,7 @@ class Observer:
                 self.stream.put(make("up", server=node, state=state, detail=detail))
 
     def silent(self, node: str) -> None:
-        """A server did not answer. The cluster's status will say why."""
+        """Report that a server did not answer. The cluster's status will say why."""
         with self._lock:
             known = self._states.get(node, ("", ""))[0]
         if known in ("", "running"):
@@ -194,6 +195,7 @@ class Observer:
 
     @property
     def wanted(self) -> tuple[int, int] | None:
+        """The first and last number of the entries that each region should report, to locate a fork."""
         return self._evidence.wanted
 
     # The threads
@@ -230,13 +232,17 @@ class Observer:
                 self._failed(node, error)
 
     def _failed(self, node: str, error: psycopg.Error) -> None:
+        """Report the server as silent if the error is an operational one, and pause before the next attempt."""
         if isinstance(error, psycopg.OperationalError):  # other errors are answers, such as that a table is missing
             self.silent(node)
         self.wait(0.3)
 
     def _zookeepers(self) -> None:
         """Ask each ZooKeeper server for its role."""
-        while not self.wait(ZOOKEEPER if self._states else 0.1):
+        while True:
+            pause = ZOOKEEPER if self._states else 0.1
+            if self.wait(pause):
+                return
             for region in self.backend.topology.regions:
                 try:
                     role = zookeeper_role(self._views[region.name].addresses[region.zookeeper], 1.0)
@@ -339,7 +345,7 @@ class _PrimaryWatcher:
                     log = next((number for number, name in known if name == "log"), -1)
                     seen = Seen()
                     while not observer.stopped:
-                        observer.state(self._node, "running")  # each time, as in `Observer._replica`
+                        observer.state(self._node, "running")  # each time, as for a replica
                         seen, now, _ = _read_mark(connection, seen)
                         self._look(connection, seen, now, log)
                         if not observer.wait(NEWS):

@@ -101,7 +101,10 @@ def _load(path: Path) -> tuple[dict[str, Any], Stream]:
 
 
 def _plain_view(path: Path) -> dict[str, Any]:
-    """Regions of the lab's topology keep their places on the map. Others are put in a row."""
+    """The view for a history that holds no events of the live page.
+
+    Regions of the lab's topology keep their places on the map. Others are put in a row.
+    """
     known = {region["name"]: region for region in load().to_dict()["regions"]}
     found: dict[str, dict[str, None]] = {}  # the servers that each region names
     for event in history.read(path):

@@ -16,7 +16,7 @@ _EXPORT = re.compile(r"^export (?!default)", re.MULTILINE)
 
 
 def script() -> str:
-    """``live.js``, preceded by everything that it imports."""
+    """The page's JavaScript as one text: ``live.js``, preceded by everything that it imports."""
     parts: dict[str, str] = {}
 
     def add(name: str) -> None:

@@ -14,6 +14,8 @@ __all__ = ["share"]
 
 @dataclass
 class _SharedShow:
+    """The one `Show` that observes a cluster, and those of the widgets that use it."""
+
     show: Show
     users: set[Show] = field(default_factory=set)
     resting: set[Show] = field(default_factory=set)  # the users that need no new events now
@@ -42,6 +44,7 @@ def share(backend: Backend) -> Show:
 
 
 def _need(watched: _SharedShow, user: Show, is_needed: bool) -> None:
+    """Record whether ``user`` needs new events, and start or stop the observer accordingly."""
     with _lock:
         if user not in watched.users:  # it is closed
             return

@@ -19,7 +19,10 @@ PACE = 0.1
 
 
 class Show:
-    """``view``: what a client needs before the first event of ``stream``."""
+    """The source of a live view: the events of a running cluster or of a recording.
+
+    ``view``: what a client needs before the first event of ``stream``.
+    """
 
     def __init__(self, view: dict[str, Any], stream: Stream, close: Callable[[], None] = lambda: None) -> None:
         self.view, self.stream, self.close = view, stream, close

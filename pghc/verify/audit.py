@@ -123,9 +123,10 @@ def _first_that_is(valid: bool | None, each: Mapping[str, Verdict]) -> Verdict |
 
 
 def _is_somewhere(zk_id: int, then: Sequence[Reader], now: Sequence[Reader]) -> bool:
-    """Whether another region has this entry, in its snapshot or by now. True also if a region does not answer in time:
+    """Whether another region has this entry, in its snapshot or by now.
 
-    our snapshots may block a client that begins a new chain, which in turn blocks us.
+    True also if a region does not answer in time. Our snapshots may block a client that begins a new chain, which in
+    turn blocks us.
     """
     try:
         return any(_entry(reader, zk_id) for reader in then) or any(_entry(reader, zk_id, timeout=1) for reader in now)

@@ -56,6 +56,8 @@ class Explanations:
         return number
 
     def claims(self, zk_id: int, rivals: list[Row]) -> Anomaly:
+        """Explain a fork: the entries that claim one place, and where each was seen."""
+
         def said(row: Row) -> str:
             number = self._first_told(row)
             words = [f"acknowledged to {self._process(number)}"] if number >= 0 else []
@@ -93,6 +95,7 @@ class Explanations:
                        (row, *found), self._events(number))  # fmt: skip
 
     def gone(self, row: Row) -> Anomaly:
+        """Explain an entry that a client received and that no region has at the end."""
         why = f"{named(row)} was returned to a client, and no region has it at the end"
         return Anomaly("lost", row.zk_id, "", named(row), "nothing", why, (row,))
 
@@ -135,6 +138,7 @@ class Explanations:
                        "which is not in this history", self._known(zk_id))  # fmt: skip
 
     def unclaimed(self, chain: RegionChain, zk_id: int) -> Anomaly:
+        """Explain an entry that has no request in its region's table."""
         return Anomaly("unexpected", zk_id, chain.region, "a request for each entry", "none",
                        f"entry {zk_id} in {chain.region} has no request in the region's table",
                        tuple(self.heard.rows(chain, zk_id)))  # fmt: skip
@@ -148,6 +152,7 @@ class Explanations:
                        f"but in {chain.region} {instead}", (row,), self._events(number))  # fmt: skip
 
     def unwritten(self, chain: RegionChain, number: int, zk_id: int) -> Anomaly:
+        """Explain a request in a region's table whose entry that region lacks."""
         why = f"append {self.request(number)} is entry {zk_id} in the table of {chain.region}, which lacks this entry"
         return Anomaly("lost", zk_id, chain.region, f"entry {zk_id}", "nothing", why, self._known(zk_id))
 
@@ -177,10 +182,12 @@ class Explanations:
         return self._late("stale", event, at, position, f"although it had passed position {position}")
 
     def own(self, event: Event, at: int, own: int, when: int) -> Anomaly:
+        """Explain a read that violates read-your-writes."""
         why = f"although entry {own} had been acknowledged to it at {self._when(when)}"
         return self._late("read-your-writes", event, at, own, why)
 
     def back(self, event: Event, at: int, seen: int, when: int) -> Anomaly:
+        """Explain a read that violates monotonic reads."""
         why = f"although it had read up to {seen} at {self._when(when)}"
         return self._late("monotonic-reads", event, at, seen, why)
 

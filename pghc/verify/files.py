@@ -102,8 +102,9 @@ def lines(path: StrPath, joined: bool = False) -> Iterator[tuple[int, bytes]]:
     """
     number = 0
     numbered = enumerate(text_lines(path), 1)
+    separate = _unjoined(numbered) if joined else numbered
     try:
-        for number, line in json_values(_unjoined(numbered) if joined else numbered):
+        for number, line in json_values(separate):
             yield number, line
     except (EOFError, zlib.error) as error:
         raise BadInput(f"{path}, after line {number}: the compressed file is damaged or incomplete") from error
@@ -125,7 +126,7 @@ def open_file(path: StrPath, mode: Literal["wb"] = "wb") -> IO[bytes]:
 
 @contextmanager
 def replacing(path: StrPath) -> Iterator[IO[bytes]]:
-    """As `open_file`, but the file appears only when it is complete. Raises `BadInput`.
+    """Open a new file like `open_file`, but let it appear only when it is complete. Raises `BadInput`.
 
     A link stays a link, and an existing file keeps its mode. A device or a pipe is written to directly.
     """

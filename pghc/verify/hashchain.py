@@ -167,6 +167,7 @@ def _follows(row: Row, before: Iterable[Row]) -> bool:
 
 
 def fork(rows: tuple[Row, ...], where: str, said: Iterable[str] = ()) -> Anomaly:
+    """The anomaly of several entries in one place. ``said``: descriptions to use instead of their names."""
     claims = "; ".join(said or map(named, rows))
     number = "two entries claim" if len(rows) == 2 else f"{len(rows)} entries claim"
     return Anomaly("fork", rows[0][0], where, "one entry", ", ".join(f"{row[1]} {short(row[2])}" for row in rows),
@@ -174,6 +175,7 @@ def fork(rows: tuple[Row, ...], where: str, said: Iterable[str] = ()) -> Anomaly
 
 
 def malformed(row: Row, where: str) -> Anomaly:
+    """The anomaly of an entry with an invalid zk_id or node_id."""
     expected = "a zk_id of at least 1" if row[0] < 1 else f"a node_id that matches {NODE_ID.pattern}"
     found = str(row[0]) if row[0] < 1 else repr(row[1])
     return Anomaly("malformed", row[0], where, expected, found,

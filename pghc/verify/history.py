@@ -81,19 +81,19 @@ class Recorder:
         self._begun_finals: set[str] = set()
 
     def invoke(self, process: str, region: str, op: Op, request_id: str | None, node: str, value: Any = None) -> None:
-        """Call this before the client sends its request to ``node``."""
+        """Record a request. Call this before the client sends it to ``node``."""
         self._write(process, region, "invoke", op, request_id, node, value)
 
     def ok(self, process: str, region: str, op: Op, request_id: str | None, node: str, value: Row | Read) -> None:
-        """The request succeeded. ``value`` is the `Row` of an append or the `Read` of a read."""
+        """Record that the request succeeded. ``value`` is the `Row` of an append or the `Read` of a read."""
         self._write(process, region, "ok", op, request_id, node, value)
 
     def fail(self, process: str, region: str, op: Op, request_id: str | None, node: str, error: object = "") -> None:
-        """Definite: the request did not happen and will not. Use `info` for a timeout."""
+        """Record a definite failure: the request did not happen and will not. Use `info` for a timeout."""
         self._write(process, region, "fail", op, request_id, node, None, str(error))
 
     def info(self, process: str, region: str, op: Op, request_id: str | None, node: str, error: object = "") -> None:
-        """Indefinite: the request may have happened, or may still happen."""
+        """Record an indefinite outcome: the request may have happened, or may still happen."""
         self._write(process, region, "info", op, request_id, node, None, str(error))
 
     def final(
@@ -125,7 +125,10 @@ class Recorder:
         self._write(f"{region}/final", region, "final", "read", None, node, part._replace(more=False))
 
     def unreadable(self, region: str, node: str, error: object, *, alone: bool = True) -> None:
-        """In place of `final`, or after it has raised: ``node``'s chain could not be read. The verdict is unknown."""
+        """Record that ``node``'s chain could not be read. The verdict is unknown.
+
+        Call this in place of `final`, or after it has raised.
+        """
         if region not in self._begun_finals:  # else that final stays incomplete, which says the same
             nothing = Final((), caught_up=False, alone=alone)
             self._write(f"{region}/final", region, "final", "read", None, node, nothing, str(error))

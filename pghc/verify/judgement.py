@@ -16,6 +16,8 @@ from pghc.verify.verdict import Findings, Verdict, count
 
 
 class Judgement:
+    """Finds the anomalies that only the whole history shows, and gives the verdict."""
+
     def __init__(self, heard: Observations, findings: Findings, explain: Explanations) -> None:
         self._heard, self._findings, self._explain = heard, findings, explain
         self._appends, self._known, self._chains = heard.appends, heard.known, list(heard.chains.values())
@@ -141,13 +143,17 @@ class Judgement:
                     self._findings.add("shared", zk_id, partial(self._explain.shared, other, number))
 
     def _find_lost(self, order: list[int]) -> None:
-        """Entries are counted, not places: after a fork, several acknowledged entries of one place may be missing."""
+        """Find the entries that clients received and that are missing at the end.
+
+        Entries are counted, not places: after a fork, several acknowledged entries of one place may be missing.
+        """
         heard, zk_id_of = self._heard, self._appends.zk_id
         lost: set[Row] = set()
         for chain in self._chains:
             # a chain without gaps and forks can only lack entries after its end
             regular = not (chain.odd or chain.walk.gaps or heard.rival_acks)
-            for number in order[bisect_right(order, chain.walk.at, key=zk_id_of.__getitem__) :] if regular else order:
+            candidates = order[bisect_right(order, chain.walk.at, key=zk_id_of.__getitem__) :] if regular else order
+            for number in candidates:
                 zk_id, row = zk_id_of[number], heard.row(number)
                 if heard.tells(chain, zk_id) and row not in lost and row not in heard.rows(chain, zk_id):
                     lost.add(row)
@@ -239,9 +245,11 @@ class Judgement:
         return first
 
     def _find_unclaimed(self, chain: RegionChain, first: dict[int, int]) -> None:
-        for zk_id in self._known if chain.whole else ():
-            if zk_id > self._heard.inherited and zk_id not in first and not chain.lacks(zk_id):
-                self._findings.add("unexpected", zk_id, partial(self._explain.unclaimed, chain, zk_id))
+        """Find entries without a request in the region's table, and requests without their entry."""
+        if chain.whole:
+            for zk_id in self._known:
+                if zk_id > self._heard.inherited and zk_id not in first and not chain.lacks(zk_id):
+                    self._findings.add("unexpected", zk_id, partial(self._explain.unclaimed, chain, zk_id))
         for zk_id, number in first.items():  # both arrive in one transaction, so this entry is not late
             if chain.tells(zk_id) and chain.lacks(zk_id):
                 self._findings.add("lost", zk_id, partial(self._explain.unwritten, chain, number, zk_id))
@@ -279,8 +287,10 @@ class Judgement:
     def _find_future_reads(self, order: list[int]) -> None:
         appends, heard = self._appends, self._heard
         reads = sorted(heard.shown.items())
+        if not reads:
+            return
         earliest, reader = NEVER, -1
-        for number in reversed(order) if reads else ():
+        for number in reversed(order):
             zk_id = appends.zk_id[number]
             while reads and reads[-1][0] >= zk_id:  # a read returns a prefix
                 earliest, reader = min((earliest, reader), reads.pop()[1])

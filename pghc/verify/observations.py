@@ -57,6 +57,7 @@ class Appends:
         return number
 
     def asked_again(self, number: int, event: Event) -> None:
+        """Record a retry of an append."""
         first = self.invoked[number], self.asker[number]
         self.asked.setdefault(number, [first]).append((event.time, self.by(event)))
         self.invoked[number] = min(first[0], event.time)
@@ -72,6 +73,7 @@ class Appends:
                 self.invoked[number], self.asker[number] = min(remaining)
 
     def by(self, event: Event) -> int:
+        """The number of the event's client in `who`. A new client is added."""
         return self.who.setdefault((event.process, event.region, event.node), len(self.who))
 
     def acknowledged(self, number: int) -> bool:
@@ -163,8 +165,10 @@ class RegionChain:
             self.walk.skip(rows)
             return []
         self.sound = self.walk.feed(rows) and self.sound
+        if as_known:
+            return []
         others = []
-        for zk_id, row in () if as_known else zip(zk_ids, rows, strict=True):
+        for zk_id, row in zip(zk_ids, rows, strict=True):
             if zk_id < 1:
                 continue
             first = known.setdefault(zk_id, row)

@@ -266,7 +266,7 @@ def _program_order(operations: Sequence[Operation]) -> Callable[[int, int], bool
 
 
 def _effects(operations: Sequence[Operation]) -> list[set[int]]:
-    """For each operation, the indexes of its effects."""
+    """The indexes of each operation's direct and indirect effects."""
     same = _program_order(operations)
     every = range(len(operations))
     effects = [{m for m in every if same(n, m) or operations[m].shows(operations[n])} for n in every]

@@ -161,18 +161,22 @@ def short(digest: str) -> str:
 
 
 def named(row: Row) -> str:
+    """An entry in words, with its number, its node and its short hash."""
     return f"entry {row[0]} of {row[1]} ({short(row[2])})"
 
 
 def within(where: str) -> str:
+    """The words " in REGION" for a sentence, or nothing without a region."""
     return f" in {where}" if where else ""
 
 
 def both(names: Iterable[str]) -> str:
+    """Any number of names, joined by "and"."""
     return " and ".join(names)
 
 
 def count(number: int, noun: str) -> str:
+    """A number with its noun, such as "1 entry" or "2,000 entries"."""
     plural = noun if number == 1 else noun[:-1] + "ies" if noun.endswith("y") else noun + "s"
     return f"{number:,} {plural}"
 

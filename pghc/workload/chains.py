@@ -98,6 +98,8 @@ State = tuple[int, int, str, Row | None, int]
 
 
 class _ChainState(NamedTuple):
+    """How far one primary has applied the log, and how its chain ends."""
+
     position: int  # in the log
     watermark: int
     hash: str  # of the entry at the watermark
@@ -106,7 +108,7 @@ class _ChainState(NamedTuple):
 
     @property
     def chain(self) -> tuple[int, str, Row | None, int]:
-        """Equal in regions that have the same chain. Their log positions may differ, because some are void."""
+        """The fields that are equal in regions with the same chain. Log positions may differ, as some are void."""
         return self.watermark, self.hash, self.last, self.early
 
 
@@ -249,6 +251,7 @@ class _WatchedPrimary:
 
 
 def _behind(regions: Sequence[_WatchedPrimary], *, by_log: bool) -> dict[str, str]:
+    """Each region that may still lack entries, with the reasons."""
     behind: dict[str, list[str]] = {}
     for region in regions:
         try:

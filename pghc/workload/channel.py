@@ -31,7 +31,10 @@ class Channel:
         self._sending = threading.Lock()
 
     def send(self, message: object) -> None:
-        """Does nothing if the other process has ended. The reader of `messages` notices that."""
+        """Send an object to the other process.
+
+        Does nothing if the other process has ended. The reader of `messages` notices that.
+        """
         with self._sending, suppress(OSError):
             self._outgoing.send(message)
 

@@ -48,6 +48,8 @@ def main() -> None:
 
 
 class _Child:
+    """Runs the clients of one job, follows the parent's orders, and reports to the parent."""
+
     def __init__(self, job: Job, channel: Channel) -> None:
         self._job = job
         self._channel = channel

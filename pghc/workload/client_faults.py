@@ -21,21 +21,21 @@ RENEWAL_SECONDS = 5.0
 
 @dataclass(frozen=True)
 class Kill:
-    """See `Crew.kill`."""
+    """The order to kill the clients' process. See `Crew.kill`."""
 
     step: str
 
 
 @dataclass(frozen=True)
 class LoseReplies:
-    """See `Crew.lose_replies`."""
+    """The order to break the clients' connections to ZooKeeper. See `Crew.lose_replies`."""
 
     step: str
 
 
 @dataclass(frozen=True)
 class Pause:
-    """See `Crew.pause`."""
+    """The order to pause all threads of the clients' process. See `Crew.pause`."""
 
     step: str
     seconds: float
@@ -66,7 +66,7 @@ class ClientFaults:
                     self._waiting.append(fault)
 
     def step(self, name: str) -> None:
-        """The writer has done this step, in the calling thread."""
+        """Trigger the next fault that waits for this step, which the writer has just done in the calling thread."""
         match self._take(name):
             case Kill():
                 end_process()

@@ -135,6 +135,7 @@ class RegionClients:
                 time.sleep(self.job.think_seconds)
 
     def _append(self, process: str, request_id: str, seen: int) -> int:
+        """Append one entry and record each attempt. Returns the entry's number, or ``seen`` after a failure."""
         tries = 3 if self.writer.exactly_once else 1
         asked = time.monotonic()
         for attempt in range(1, tries + 1):

@@ -16,7 +16,7 @@ from pghc.topology import Pair, View
 
 
 def round_trips(views: Mapping[str, View], times: int = 5) -> dict[Pair, float]:
-    """For each pair of regions, the median milliseconds of a statement from one to the other's primary."""
+    """Measure the median milliseconds of a statement from each region to each other region's primary."""
 
     def trip(pair: Pair) -> float:
         source, target = pair

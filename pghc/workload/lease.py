@@ -283,6 +283,7 @@ class Users(Closing):
             writer.add_condition(self.ask)
 
     def _refuse(self, holders: Sequence[Holder]) -> None:
+        """Raise `InUse` if there are any holders."""
         if holders:
             raise InUse(
                 f"{self._region}: the chain is in use by {'; '.join(map(str, holders))}; nothing was written",

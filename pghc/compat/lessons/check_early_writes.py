@@ -39,7 +39,7 @@ STORIES: list[tuple[list[list[Write]], str]] = [
 
 @checker
 def early_writes(answer: Callable[[Logs], object]) -> str:
-    """``answer`` gives, for each region that broke causal order, the first write that it delivered before a cause."""
+    """Check that ``answer`` gives the first write delivered before a cause in each region that broke causal order."""
     for logs, remark in [*((dict(zip(REGIONS, each, strict=True)), why) for each, why in STORIES), *_random_runs()]:
         new_case()
         found = answer({region: list(log) for region, log in logs.items()})

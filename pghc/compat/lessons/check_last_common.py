@@ -13,7 +13,7 @@ __all__ = ["last_common"]
 
 @checker
 def last_common(answer: Callable[[dict[str, list[Row]]], int]) -> str:
-    """`answer` gives the number of the last entry up to which all regions hold the same chain."""
+    """Check that `answer` gives the number of the last entry up to which all regions hold the same chain."""
     regions = ["us-east", "eu-west", "ap-south"]
     good = list(extend(None, [*regions, "us-east"]))
     forked = [*good[:2], *extend(good[1], ["eu-west", "us-east"])]

@@ -14,7 +14,7 @@ Reports = list[tuple[str, int, int, list[int]]]
 
 @checker
 def truncation(safe_to_truncate: Callable[[Reports, dict[str, int]], int]) -> str:
-    """`safe_to_truncate` gives the log position up to which no promotion in any region can need the log."""
+    """Check that `safe_to_truncate` gives the log position up to which no promotion in any region can need the log."""
     two = {"us": 0, "eu": 0}
     cases: list[tuple[Reports, dict[str, int], int, str]] = [
         ([("us", 0, 9, [9, 9]), ("eu", 0, 9, [9, 9])], two, 9, "all servers have everything up to 9"),

@@ -45,7 +45,7 @@ Document = dict[str, object]
 
 @checker
 def lesson00(next_entry: Callable[[Document | None, str], Document]) -> str:
-    """`next_entry` gives the entry that a node will add after the last one, as the API shows entries."""
+    """Check that `next_entry` gives the entry that a node will add after the last one, as the API shows entries."""
     last: Row | None = None
     for node_id in ["us-east-primary", "ap-south-primary", "ap-south-primary", "eu-west-primary"]:
         row = successor(last, node_id)
@@ -66,7 +66,7 @@ def lesson00(next_entry: Callable[[Document | None, str], Document]) -> str:
 
 @checker
 def lesson01(route: Callable[[int, list[tuple[str, int]]], str]) -> str:
-    """`route` gives the nearest replica that has everything that the client has seen, or "primary"."""
+    """Check that `route` gives the nearest replica that has everything that the client has seen, or "primary"."""
     cases = [
         (5, [("near", 9), ("far", 9)], "near", "both have caught up, and near is nearer"),
         (5, [("near", 4), ("far", 9)], "far", "near lags: the client would miss its own write"),
@@ -86,7 +86,7 @@ Tables = dict[str, dict[str, str]]
 
 @checker
 def lesson02(to_delete: Callable[[Tables, dict[str, str]], Mapping[str, set[str]]]) -> str:
-    """`to_delete` gives, for each region, the seats whose row must be deleted."""
+    """Check that `to_delete` gives, for each region, the seats whose row must be deleted."""
     cases: list[tuple[Tables, dict[str, str]]] = [
         ({"us": {"1": "alice"}, "eu": {"1": "bob"}, "ap": {"1": "bob"}}, {"1": "alice"}),
         ({"us": {"1": "alice", "2": "al"}, "eu": {"1": "alice", "2": "bob"}}, {"2": "bob"}),
@@ -113,7 +113,10 @@ def lesson02(to_delete: Callable[[Tables, dict[str, str]], Mapping[str, set[str]
 
 @checker
 def lesson04(first_anomaly: Callable[[list[Row]], int | None]) -> str:
-    """`first_anomaly` gives the zk_id of the first wrong entry, None for a valid chain. Released lessons use this."""
+    """Check that `first_anomaly` gives the zk_id of the first wrong entry, None for a valid chain.
+
+    Released lessons use this.
+    """
     nodes = ["us-east-primary", "eu-west-primary", "ap-south-primary", "us-east-primary", "eu-west-primary"]
     good = list(extend(None, nodes))
 
@@ -141,7 +144,10 @@ def lesson04(first_anomaly: Callable[[list[Row]], int | None]) -> str:
 
 @checker
 def naive(backend: Backend, append: Callable[[Region, str], Row]) -> str:
-    """`append` adds one entry after the last one of its region. It is tried on plain data and then on one region."""
+    """Check that `append` adds one entry after the last one of its region.
+
+    It is tried on plain data and then on one region.
+    """
     made: list[Row] = []
     here = cast(Region, SimpleNamespace(last=lambda: made[-1] if made else None, insert=made.append))
     for node_id in ["us-east-primary", "eu-west-primary", "us-east-primary"]:
@@ -177,7 +183,7 @@ def lesson06(backend: Backend, make: Callable[[View], Writer]) -> str:
 
 @checker
 def lesson07(append_once: Callable[[Callable[[str], Row], Callable[[], str], int], Row]) -> str:
-    """`append_once` makes a limited number of attempts, and the entry is never in the chain twice."""
+    """Check that `append_once` makes a limited number of attempts, and the entry is never in the chain twice."""
     lost, refused, away = Indefinite("no answer in time"), Conflict("its place was taken"), Unavailable("no quorum")
     plans: list[list[PghcError | None]] = [
         [None], [lost, None], [away, None], [refused, None], [lost, lost, None], [away, lost, refused, None],
@@ -221,7 +227,7 @@ def lesson07(append_once: Callable[[Callable[[str], Row], Callable[[], str], int
 
 @checker
 def lesson09(first_difference: Callable[[Callable[[int], str], Callable[[int], str], int], int | None]) -> str:
-    """`first_difference` finds the first entry that differs, with few questions."""
+    """Check that `first_difference` finds the first entry that differs, with few questions."""
     cases = ((1, None), (1, 1), (2, 2), (10, 1), (10, 10), (1000, None), (1000, 617), (100_000, 77_777), (100_000, 1))
     for n, k in cases:
         asked = [0, 0]
@@ -323,7 +329,7 @@ SESSIONS: list[tuple[str, set[str], str]] = [
 
 @checker
 def lesson13(broken: Callable[[list[Call]], set[str]]) -> str:
-    """`broken` gives the session guarantees that a history breaks."""
+    """Check that `broken` gives the session guarantees that a history breaks."""
     for story, expected, because in SESSIONS:
         calls = [_call(each) for each in story.split(", ") if each]
         _same_guarantees(broken, calls, expected, because)
@@ -415,7 +421,10 @@ Answer = tuple[int, str | None]
 
 @checker
 def paxos(choose: Callable[[list[Answer], str], str]) -> str:
-    """`choose` gives the value that a new leader proposes. It is tried in every order of three leaders' messages."""
+    """Check that `choose` gives the value that a new leader proposes.
+
+    It is tried in every order of three leaders' messages.
+    """
     expect(choose([(0, None), (0, None)], "tea"), "tea", "a quorum that has accepted nothing", "nothing is decided")
     quorums = {1: (0, 1), 2: (1, 2), 3: (0, 2)}  # of servers, by epoch
     wanted = {1: "tea", 2: "coffee", 3: "water"}
@@ -474,7 +483,7 @@ Counts = dict[str, tuple[int, int]]
 
 @checker
 def counter(merge: Callable[[Counts, Counts], Counts], value: Callable[[Counts], int]) -> str:
-    """`merge` and `value` of a counter that can grow and shrink."""
+    """Check `merge` and `value` of a counter that can grow and shrink."""
     cases: list[tuple[Counts, Counts, Counts, int, str]] = [
         ({"us": (3, 0)}, {"eu": (2, 0)}, {"us": (3, 0), "eu": (2, 0)}, 5, "each region has totals of its own"),
         ({"us": (3, 1)}, {"us": (5, 1)}, {"us": (5, 1)}, 4, "totals only grow, so the larger one is newer"),

@@ -104,7 +104,7 @@ def _append(client: httpx.Client, url: str) -> str:
 
 @checker
 def lesson15(last_common: Callable[[Mapping[str, Sequence[Row]]], int]) -> str:
-    """`last_common` gives the number of the last entry up to which the chains of all regions are the same."""
+    """Check that `last_common` gives the number of the last entry up to which all regions hold the same chain."""
     nodes = ["us-east-primary", "eu-west-primary", "ap-south-primary", "us-east-primary"]
     good = list(extend(None, nodes))
     other = list(extend(good[1], ["eu-west-primary", "us-east-primary"]))
@@ -138,7 +138,7 @@ def lesson15(last_common: Callable[[Mapping[str, Sequence[Row]]], int]) -> str:
 
 @checker
 def lesson16(may_drain: Callable[[Mapping[str, bool], str], bool]) -> str:
-    """`may_drain` says whether ZooKeeper keeps a quorum when the server of one more region is stopped."""
+    """Check that `may_drain` says whether ZooKeeper keeps a quorum when the server of one more region is stopped."""
     for size in range(2, 6):
         names = [f"region-{letter}" for letter in "abcde"[:size]]
         for count in range(size + 1):
