@@ -81,7 +81,10 @@ def _launch(address: str, browser: str) -> None:
 
 
 def _open_in_windows(address: str) -> bool:
-    """Whether Windows has opened the address. Python's `webbrowser` knows only the browsers of Linux in WSL2."""
+    """Open the address in a browser of Windows, and return whether that has worked.
+
+    Python's `webbrowser` knows only the browsers of Linux in WSL2.
+    """
     quoted = address.replace("'", "''")
     for command in (["wslview", address], ["powershell.exe", "-NoProfile", "-Command", f"Start-Process '{quoted}'"]):
         with suppress(OSError, subprocess.SubprocessError):

@@ -36,7 +36,7 @@ _STYLES = {"heading": "bold", "bullet": "", "data": "", "safe": "green", "unknow
 
 
 def run(exploration: Exploration, *, replays: bool, json: bool, everything: bool, html: Path | None) -> int:
-    """Returns the exit code. ``everything``: show every pair."""
+    """Run the exploration, print its report, and return the exit code. ``everything``: show every pair."""
     if html:
         _check_page(html)
     _confirm_variables(exploration)
@@ -67,6 +67,7 @@ def run(exploration: Exploration, *, replays: bool, json: bool, everything: bool
 
 
 def run_once(exploration: Exploration, *, json: bool) -> int:
+    """Run each operation once, print what it does, and return the exit code."""
     _confirm_variables(exploration)
     with _showing_progress(0) as listener:
         look = exploration.run_once(listener.begins)
@@ -89,7 +90,10 @@ def plain_warnings() -> Iterator[None]:
 
 
 def _check_page(path: Path) -> None:
-    """Before the runs, which may take minutes. ``--html explore.toml`` must not cost the user that file."""
+    """Refuse a path for the HTML report that cannot be written, or that holds another file.
+
+    Call it before the runs, which may take minutes. ``--html explore.toml`` must not cost the user that file.
+    """
     if path.is_dir() or not path.parent.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK):
         raise BadInput(f"cannot write {path}", "Name a file in a folder that exists.")
     if path.is_file() and path.stat().st_size:
@@ -109,6 +113,7 @@ def _write_page(path: Path, page: str) -> None:
 
 
 def _confirm_variables(exploration: Exploration) -> None:
+    """Warn of environment variables that may name another database. On a terminal, ask whether to continue."""
     if variables := exploration.other_databases:
         terminal.note(caution(variables), style="yellow")
         if os.isatty(0) and os.isatty(2) and not typer.confirm("Run the commands anyway?", err=True):

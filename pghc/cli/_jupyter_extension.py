@@ -96,7 +96,10 @@ def _set_defaults(server: ServerApp, defaults: dict[str, object]) -> None:
 
 
 def _demand_api_token(private_directory: Path) -> None:
-    """A hub's students may share a machine, and so its loopback. Kernels and terminals inherit the variable."""
+    """Make the API nodes require a token, by setting PGHC_API_TOKEN_FILE unless the user has.
+
+    A hub's students may share a machine, and so its loopback. Kernels and terminals inherit the variable.
+    """
     if os.environ.get("PGHC_API_TOKEN_FILE"):
         return
     file = private_directory / "pghc-api-token"
@@ -107,7 +110,10 @@ def _demand_api_token(private_directory: Path) -> None:
 
 
 def _start_cluster(server: ServerApp) -> None:
-    """A cluster that runs already is left as it is, with its owner."""
+    """Start the embedded cluster as its owner, and log the outcome.
+
+    A cluster that runs already is left as it is, with its owner.
+    """
     try:
         cluster = Embedded(default_directory(), owner=True)
         if not cluster.status().running:

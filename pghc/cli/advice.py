@@ -18,7 +18,7 @@ aim: dict[str, str] = {}
 
 
 def aimed(text: str) -> str:
-    """``text`` with each `pghc ...` in it made complete: how the program is called here, and which cluster is meant."""
+    """The text with each `pghc ...` made complete: how the program is called here, and which cluster is meant."""
 
     def with_options(found: re.Match[str]) -> str:
         options = [f" {option} {shlex.quote(value)}" for option, value in aim.items() if option not in found[1]]

@@ -112,7 +112,10 @@ def _place(directory: Path, record: Record, name: str, content: bytes, release: 
 
 
 def _earlier_lessons(directory: Path, today: Collection[str]) -> list[str]:
-    """The released versions had their lessons in the directory itself, not in folders."""
+    """The names of the lessons that are left from an earlier version.
+
+    The released versions had their lessons in the directory itself, not in folders.
+    """
     return [path.name for path in directory.glob(LESSON) if path.name not in today]
 
 
@@ -170,7 +173,7 @@ def _for_the_reader(notebook: bytes, number: str) -> bytes:
 
 
 def _record(directory: Path) -> Record | None:
-    """None if the lessons are not our copy."""
+    """Read the copy's record, which is empty for a new directory. None if the lessons are not our copy."""
     if (directory / RECORD).exists():
         try:
             return json.decode((directory / RECORD).read_bytes(), type=Record)

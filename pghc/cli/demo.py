@@ -67,7 +67,7 @@ class Demo:
         return {name: self.backend.view(name) for name in self.names}
 
     def tell(self) -> bool:
-        """Tell it. Returns whether everything broke without order and held with it."""
+        """Tell the story. Returns whether everything broke without order and held with it."""
         self.regions()
         naive = self.naive()
         if naive.verdict.valid is not False:
@@ -97,6 +97,7 @@ class Demo:
         )
 
     def regions(self) -> None:
+        """Show the measured round trips between the regions."""
         trips = round_trips(self.views)
         table = terminal.table("round trip, measured", *self.names)
         for source in self.names:
@@ -106,6 +107,7 @@ class Demo:
         self.show(table)
 
     def naive(self) -> Run:
+        """Run the naive writer, and show its verdict and its first fork."""
         self.title("Every region writes without coordinating")
         self.say(
             "The entries form a chain. Each has a number and a hash (MD5, a checksum) of itself and the entry before "
@@ -137,6 +139,7 @@ class Demo:
         return run
 
     def numbers(self) -> None:
+        """Take numbers from ZooKeeper in all regions, and show them."""
         self.title("A number that all agree on")
         self.say(
             "ZooKeeper gives out numbers. A quorum, more than half of its servers, must agree on each number. So no "
@@ -153,6 +156,7 @@ class Demo:
         )
 
     def causal(self) -> Run:
+        """Run the causal writer, and show its verdict and each region's newest entry."""
         self.title("Number, wait, insert")
         self.say(f"The same clients append for {CAUSAL_SECONDS:g} seconds, now with the causal writer.")
         run = terminal.run(self.backend, "causal", clients=2, seconds=CAUSAL_SECONDS)
@@ -165,6 +169,7 @@ class Demo:
         return run
 
     def cost(self, naive: Run, causal: Run) -> None:
+        """Show the latencies and rates of the two runs side by side."""
         self.title("What order costs")
         table = terminal.table("median append", "naive", "causal", "farthest region, one way")
         topology = self.backend.topology
@@ -183,7 +188,10 @@ class Demo:
         )
 
     def own_data(self) -> bool:
-        """Returns whether the regions differed without order, and were equal with it."""
+        """Show an update that overtakes its insert, and then the same steps with order.
+
+        Returns whether the regions differed without order, and were equal with it.
+        """
         if len(self.names) < 3:  # nothing can overtake between two regions
             return True
         first, second, third = self.names[:3]
@@ -273,7 +281,7 @@ def findings(verdict: Verdict) -> Table:
 
 
 def show(directory: Path | None, fast: bool) -> bool:
-    """`pghc demo`, in a ``directory`` that does not exist yet. Returns whether the story came to its end."""
+    """Run `pghc demo` in a ``directory`` that does not exist yet. Returns whether the story came to its end."""
     chosen = place(directory or default_directory().with_name(f"demo-{os.getpid()}"))
     if chosen.exists():
         raise BadInput(f"{chosen} exists, and the demo would delete it", "Choose another --dir.")

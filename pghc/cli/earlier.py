@@ -57,7 +57,10 @@ def with_earlier_lessons(page: str, earlier: Iterable[str], today: Collection[st
 
 
 def _successors(name: str, today: Collection[str]) -> str:
-    """Links to them. Copies such as 04-chain-Copy1.ipynb count as the lesson that their name begins with."""
+    """Links to the lessons that have replaced the earlier lesson ``name``.
+
+    Copies such as 04-chain-Copy1.ipynb count as the lesson that their name begins with.
+    """
     found = [new for old, names in SUCCESSORS.items() if name.startswith(old) for new in names if new in today]
     return ", ".join(_link(new) for new in found)
 

@@ -43,13 +43,13 @@ def install() -> None:
 
 
 def finish() -> None:
-    """The work has ended, so the interruption is not repeated from now on."""
+    """Stop repeating the interruption, because the command's work has ended."""
     if code:
         signal.alarm(GRACE)
 
 
 def leaves(text: str) -> None:
-    """What to print if the command is interrupted from now on: what it leaves, and what to do about that."""
+    """Set the message for an interruption from now on: what the command leaves, and what to do about that."""
     global _left
     _left = text
 
@@ -97,7 +97,7 @@ class Limit:
 
     @property
     def left(self) -> float:
-        """Seconds until then, at least a moment."""
+        """The seconds that remain until the limit, at least a millisecond."""
         return max(self.end - time.monotonic(), 0.001)
 
 
@@ -160,6 +160,7 @@ def _print_unless_interruption(lost: sys.UnraisableHookArgs) -> None:
 
 
 def _overdue() -> NoReturn:
+    """End the process at once with a message, because its `Limit` or its time for the clean-up has passed."""
     if not code and _limit:
         last = _limit.last_words()
         sys.stdout.flush()

@@ -107,7 +107,7 @@ def _use_our_files() -> None:
 
 
 def _copy_only(chosen: Path | None) -> None:
-    """`pghc lessons`: make or update the copy, and start nothing."""
+    """Make or update the copy of the lessons for `pghc lessons`, and start nothing."""
     with interrupts.held():
         copy = copies.find(chosen)
     if not copy.release:

@@ -50,7 +50,7 @@ class _Console(Console):
 
 
 def _console(*, stderr: bool = False) -> Console:
-    """As wide as the terminal; in a file or a pipe wide enough for every line."""
+    """A console that is as wide as the terminal, or in a file or a pipe wide enough for every line."""
     console = _Console(stderr=stderr, highlight=False, soft_wrap=True)
     if not console.is_terminal:
         console.width = 160
@@ -77,7 +77,7 @@ def _put(console: Console, text: str, style: str, indent: str = "") -> None:
 
 
 def wrapped(text: str, console: Console, indent: str = "") -> str:
-    """``text`` in lines that fit the terminal. No command, path or address is broken; a pipe gets one line."""
+    """The text in lines that fit the terminal. No command, path or address is broken; a pipe gets one line."""
     if not console.is_terminal:
         return indent + text
     joined = re.sub(r"`[^`]*`", lambda command: command[0].replace(" ", "\0"), text)
@@ -93,7 +93,7 @@ def wrapped(text: str, console: Console, indent: str = "") -> str:
 
 
 def put_json(value: Any) -> None:
-    """One JSON document, on one line of standard output."""
+    """Print one JSON document, on one line of standard output."""
     out.print(Text(json.dumps(value, ensure_ascii=out.options.ascii_only, default=str)))
 
 
@@ -111,7 +111,7 @@ def put_error(error: PghcError, *, write: bool = False) -> None:
 
 
 def put_verdict(verdict: Verdict, regions: Sequence[str] = ()) -> None:
-    """The verdict as a sentence, and the entries of its first anomaly."""
+    """Print the verdict as a sentence, and the entries of its first anomaly."""
     word, _ = str(verdict).split(": ", 1)
     text = Text(wrapped(str(verdict), out))
     text.stylize(VERDICTS[verdict.valid], 0, len(word))
@@ -130,7 +130,7 @@ def rows_table(rows: Iterable[Row], regions: Sequence[str]) -> Table:
 
 
 def status_table(status: Status) -> Table:
-    """One line per server."""
+    """A table with each server's state, port and process id."""
     regions = tuple(dict.fromkeys(node.region for node in status.nodes))
     servers = table("server", "state", "port", "pid", "")
     for node in status.nodes:
@@ -146,7 +146,7 @@ def status_table(status: Status) -> Table:
 
 
 def run_table(run: Run) -> Table:
-    """What the clients of each region got."""
+    """A table with each region's acknowledged appends and their latencies."""
     regions = table("region", "appends", "median ms", "99 % ms")
     for region, count in run.acknowledged.items():
         latencies = [f"{run.latency_ms(quantile, region):.1f}" if count else "" for quantile in (0.5, 0.99)]
@@ -219,7 +219,7 @@ def steps(what: str) -> Iterator[Callable[[str], None]]:
 
 
 def start(backend: Backend) -> None:
-    """`Backend.up` with a progress bar. If it is interrupted, it stops again what it started."""
+    """Start the cluster with a progress bar. If the start is interrupted, stop again what it has started."""
     before = backend.status()
     interrupts.leaves("the cluster runs as before" if before.running else "the cluster is stopped")
     # Only an embedded cluster is known to be new. Of a kind cluster, up.sh itself removes what is unfinished
@@ -238,7 +238,7 @@ def start(backend: Backend) -> None:
 
 
 def run(backend: Backend, writer: str, *, seconds: float, **options: Any) -> Run:
-    """`runs.run` with a progress bar."""
+    """Let clients append by `runs.run`, with a progress bar."""
     with bar(f"{writer}: clients append") as (progress, task):
         progress.update(task, total=seconds)
 

@@ -74,6 +74,7 @@ def put_variables(view: View, admin: bool, json: bool) -> None:
 
 
 def begin(cluster: Backend) -> None:
+    """Delete the chain, and begin an empty one in all regions."""
     interrupts.leaves("the new chain may have begun in some regions only: `pghc up` completes it")
     views = [cluster.view(name) for name in cluster.topology.names]
     with terminal.bar("beginning a new chain"), Lease(views[0], "`pghc begin`", fresh=True):

@@ -11,7 +11,10 @@ Delivered = Mapping[str, Sequence[str]]
 
 
 class BrokenProperty(NamedTuple):
-    """The property's ``name``, a clause that says ``what`` broke it, and the ``regions`` whose deliveries show that."""
+    """A violation of one property of total-order broadcast.
+
+    ``name``: the property. ``what``: a clause that says what broke it. ``regions``: those whose deliveries show that.
+    """
 
     name: str
     what: str

@@ -8,7 +8,10 @@ from typing import NamedTuple
 
 
 class Call(NamedTuple):
-    """``kind``: "read" or "write". ``end`` is infinite for a write that got no answer."""
+    """One client's read or write of the register, with the times of its start and end.
+
+    ``kind``: "read" or "write". ``end`` is infinite for a write that got no answer.
+    """
 
     client: str
     kind: str

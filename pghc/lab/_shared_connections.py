@@ -12,7 +12,10 @@ from pghc.cluster.connections import Connection
 
 
 def close_between_statements(connection: Connection) -> None:
-    """A connection that is busy for a second stays open. Postgres ends its session when the database is dropped."""
+    """Close the connection once no thread runs a statement on it.
+
+    A connection that is busy for a second stays open. Postgres ends its session when the database is dropped.
+    """
     if connection.lock.acquire(timeout=1):
         try:
             connection.close()

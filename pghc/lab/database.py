@@ -157,7 +157,10 @@ class Database:
         return Writer(self._sequencers[region], region, lambda name: _connect(**addresses[name]), **limits)
 
     def batch_writer(self, region: str, **limits: Any) -> BatchWriter:
-        """Like `writer`, but a `pghc.core.BatchWriter`, which many threads should share. `close` closes it, too."""
+        """A `pghc.core.BatchWriter` for clients in ``region``, which many threads should share.
+
+        It is made like the result of `writer`. `close` closes it, too.
+        """
         writer = self.writer(region)
         self._batch_writers.append(batch_writer := BatchWriter(writer.sequencer, region, writer.connect, **limits))
         return batch_writer

@@ -103,6 +103,7 @@ def observe(
                 seen.leaders.append((now(), region))
 
     def until(condition: Callable[[], object], limit: float = ELECTION_SECONDS) -> None:
+        """Wait for the condition, or return without an error after ``limit`` seconds."""
         deadline = now() + limit
         while not condition() and now() < deadline:
             for thread in threads:

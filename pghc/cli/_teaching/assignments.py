@@ -64,6 +64,7 @@ def _mentions(text: str, file: Path) -> bool:
 
 
 def _mark_exercises(notebook: NotebookNode, lesson: Path, solutions: Path) -> None:
+    """Give each tagged exercise and check nbgrader's metadata, and add the model solutions. Raises `BadInput`."""
     number = lesson_number(lesson.stem)
     seen: set[str] = set()
     unchecked = {}  # by name, the place of each exercise whose check has not come yet
@@ -114,7 +115,10 @@ def _display_result(code: str, where: str) -> str:
 
 
 def _add_model_answers(cells: list[NotebookNode], where: str, number: str, file: Path) -> None:
-    """A lesson needs no model answers. If it has some, it needs one for each question."""
+    """Fill the answer cells with the lesson's model answers from ``file``.
+
+    A lesson needs no model answers. If it has some, it needs one for each question.
+    """
     text = file.read_text("utf-8-sig") if file.is_file() else ""
     section = re.search(rf"^## {re.escape(number)}\b.*?(?=^## |\Z)", text, re.MULTILINE | re.DOTALL)
     if not section:
@@ -129,7 +133,10 @@ def _add_model_answers(cells: list[NotebookNode], where: str, number: str, file:
 
 
 def _relink(text: str) -> str:
-    """Each assignment has a folder of its own. Links to other files become words, since students lack those files."""
+    """The text with its links to lessons pointing into the folders of their assignments.
+
+    Each assignment has a folder of its own. Links to other files become words, since students lack those files.
+    """
 
     def link(found: re.Match[str]) -> str:
         target = Path(found["target"])

@@ -54,7 +54,7 @@ class Attempts:
         return statement in self.failures and self.failures[statement].kind in ("timeout", "crash")
 
     def _run_in_new_kernel(self, statements: Sequence[CellStatement], check: str) -> CodeEnding | None:
-        """None if a statement has made the kernel useless."""
+        """Run the statements and then the check. Returns None if a statement has made the kernel useless."""
         kernel = NotebookClient(new_notebook(), startup_timeout=KERNEL_START_SECONDS, shutdown_kernel="immediate")
         kernel.iopub_timeout = KERNEL_START_SECONDS
         environment = os.environ | {"NBGRADER_EXECUTION": "autograde"}
@@ -82,7 +82,10 @@ def needs_cluster(statements: Sequence[CellStatement]) -> bool:
 
 
 def _prepare_cluster() -> None:
-    """The cluster belongs to this process, so it outlives each kernel. An earlier answer may have left a fault."""
+    """Start the cluster if necessary, and reset it.
+
+    The cluster belongs to this process, so it outlives each kernel. An earlier answer may have left a fault.
+    """
     try:
         Lab.attach().reset()
     except (PghcError, OSError) as error:

@@ -61,6 +61,7 @@ class Assignment:
         return f"The code of {len(marked)} of {len(students)} collected submissions is marked: {grades}"
 
     def give_back(self) -> str:
+        """Generate the feedback, and return it to the hub's students. Returns a summary for the teacher."""
         if not self._students_in("autograded"):
             raise BadInput(f"no submission of {self._name} is marked, so nothing was returned", "Run `make mark`.")
         for student in self._students_in("submitted"):
@@ -147,7 +148,7 @@ class Assignment:
         return self._course / step / student / self._name
 
     def _demand(self, *arguments: str) -> str:
-        """nbgrader's log. Raises `BadInput` if the command fails."""
+        """Run a command of nbgrader, and return its log. Raises `BadInput` if the command fails."""
         done = self._nbgrader(*arguments)
         if done.returncode:
             raise BadInput(
@@ -176,6 +177,7 @@ def _image() -> str:
 
 
 def _demand_image() -> None:
+    """Raise `BadInput` unless Docker can run an image that has the code for marking."""
     probe = [
         "docker",
         "run",

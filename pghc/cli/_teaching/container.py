@@ -42,7 +42,7 @@ class _JobResult(msgspec.Struct):
 
 
 def run_checks_in(image: str, submission: NotebookNode, teachers: NotebookNode, folder: Path, seconds: int) -> Outputs:
-    """As `run_checks`, in a new container of ``image`` that gets a copy of ``folder``. Raises `NotMarked`."""
+    """Call `run_checks` in a new container of ``image`` that gets a copy of ``folder``. Raises `NotMarked`."""
     files = {str(file.relative_to(folder)): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
     checks = {index for index, cell in enumerate(submission.cells) if is_check(cell)}
     limit = KERNEL_START_SECONDS + _RUNS_PER_CHECK * len(checks) * seconds
@@ -78,6 +78,7 @@ def _run_job(image: str, job: _MarkingJob, seconds: float) -> _JobResult:
 
 
 def _serve_job() -> None:
+    """Inside the container, read one job from standard input, run its checks, and print the result."""
     job = msgspec.json.decode(sys.stdin.buffer.readline(), type=_MarkingJob)
     threading.Thread(target=_end_with_input, daemon=True).start()
     folder = Path(tempfile.mkdtemp())

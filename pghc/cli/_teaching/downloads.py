@@ -14,7 +14,10 @@ from pghc.cli._teaching.file_names import SortedDownload, sort_download
 
 
 class WebsiteExtractor(ExtractorPlugin):  # type: ignore[misc]  # nbgrader has no types
-    """Also repairs what a browser or an editor has done to a file: nbgrader needs the released suffix, and UTF-8."""
+    """Extracts a course website's download, and repairs what a browser or an editor has done to its files.
+
+    nbgrader needs the released suffix, and UTF-8.
+    """
 
     def extract(self, archive_path: str, extracted_path: str) -> None:
         super().extract(archive_path, extracted_path)
@@ -29,7 +32,7 @@ class WebsiteExtractor(ExtractorPlugin):  # type: ignore[misc]  # nbgrader has n
 
 
 class WebsiteCollector(FileNameCollectorPlugin):  # type: ignore[misc]  # nbgrader has no types
-    """Knows the names of Moodle and Canvas, and STUDENT_FILE."""
+    """Tells nbgrader whose file a download is. It knows the names of Moodle and Canvas, and STUDENT_FILE."""
 
     def collect(self, submitted_file: str) -> dict[str, str] | None:
         handed_in = self._download.recognized.get(Path(submitted_file))

@@ -18,12 +18,17 @@ _OF_SYSTEMS = (".", "__MACOSX", "__pycache__", "Thumbs.db", "desktop.ini")
 
 
 class HandedIn(NamedTuple):
+    """The student and the file of the assignment that a downloaded file stands for."""
+
     student: str
     file: str  # its name in the release
 
 
 class SortedDownload(NamedTuple):
-    """``problems`` has a sentence for each file that is not among the ``recognized`` ones."""
+    """The files of a download, matched with their students and the assignment's files.
+
+    ``problems`` has a sentence for each file that is not among the ``recognized`` ones.
+    """
 
     recognized: dict[Path, HandedIn]
     problems: list[str]
@@ -57,7 +62,10 @@ def sort_download(folder: Path, release: Path) -> SortedDownload:
 
 
 def _released_name(path: Path, released: Mapping[str, set[str]]) -> str | None:
-    """A notebook is known by its graded cells. Any other file has the released name, with any ending after it."""
+    """The name of the released file of which ``path`` is a version, or None.
+
+    A notebook is known by its graded cells. Any other file has the released name, with any ending after it.
+    """
     if grade_ids := _grade_ids(path):
         return next((name for name, known in released.items() if known & grade_ids), None)
     for name in sorted(released, key=len, reverse=True):
@@ -91,7 +99,10 @@ def _student_of(path: Path, file: str) -> str | None:
 
 
 def _as_id(name: str) -> str:
-    """nbgrader uses an id in patterns of files, and writes it to its CSV file without quotes."""
+    """The student's name without the characters that are unsafe in an id.
+
+    nbgrader uses an id in patterns of files, and writes it to its CSV file without quotes.
+    """
     return re.sub(r'[][*?+,"\n]', "", unicodedata.normalize("NFC", name)).lstrip(".-= ")
 
 

@@ -31,6 +31,7 @@ def _is_answer(cell: NotebookNode) -> bool:
 
 
 def _marks(cell: NotebookNode) -> dict[str, str]:
+    """The cell's metadata for nbgrader."""
     return dict(cell.metadata.get("nbgrader", {}))
 
 
@@ -57,7 +58,10 @@ class _TeachersLesson:
 
 
 def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[CellStatement]:
-    """Later checks may need the definitions in the cell of a check, but not the check itself."""
+    """The cell's statements, or only those that define a name if the cell is a check.
+
+    Later checks may need the definitions in the cell of a check, but not the check itself.
+    """
     return [each for each in statements_of(cell.source, index) if each.defines or not is_check(cell)]
 
 

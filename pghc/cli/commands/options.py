@@ -83,6 +83,7 @@ def open_view(backend: str, directory: Path | None, region: str | None) -> View:
 
 
 def one_region(argument: str | None, option: str | None) -> str | None:
+    """The region that the argument or the option names, if any. Raises `BadInput` if they differ."""
     if argument and option and argument != option:
         raise BadInput(f"two regions are named, {argument} and {option}", "Name one.")
     return argument or option

@@ -19,7 +19,10 @@ _was_seen = threading.Event()
 
 
 class _OnePrompt:
-    """A kernel has one keyboard. So while the thread that has stopped lives, the others pass their breakpoints."""
+    """Lets ``breakpoint()`` stop only one thread at a time.
+
+    A kernel has one keyboard. So while the thread that has stopped lives, the others pass their breakpoints.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

@@ -15,6 +15,7 @@ from pghc.lab._notebook import hidden_packages, installers
 
 
 def remedy(extra: str) -> str:
+    """A sentence with the command that installs the optional packages of ``extra``."""
     try:
         installed = distribution("pghc")
     except PackageNotFoundError:  # the environment of `make demo`

@@ -11,7 +11,10 @@ from pathlib import Path
 
 
 def command(installed: Distribution, extra: str) -> str:
-    """For a shell. It takes PGHC from where ``installed`` came from, because no package index has it."""
+    """The shell command that installs ``extra`` in this environment.
+
+    It takes PGHC from where ``installed`` came from, because no package index has it.
+    """
     python, by_name = shlex.quote(sys.executable), f"'pghc[{extra}]'"
     environment = Path(sys.prefix)
     if (environment / "pipx_metadata.json").exists():

@@ -12,7 +12,10 @@ from pghc.lab._notebook.open_faults import recorded
 
 
 class LabFaults(Faults):
-    """Each block is recorded before its fault begins, and shown once the fault is in force."""
+    """Faults that other notebooks can learn of, and that name their pods on Kubernetes.
+
+    Each block is recorded before its fault begins, and shown once the fault is in force.
+    """
 
     @contextmanager
     def lose(self, name: str) -> Iterator[None]:

@@ -31,7 +31,10 @@ def recorded(backend: Backend, fault: str) -> Iterator[None]:
 
 
 def _write(backend: Backend, fault: str) -> Path | None:
-    """None if the cache cannot be written. The fault must work nevertheless."""
+    """Write the record of an open fault, and return its file.
+
+    Returns None if the cache cannot be written. The fault must work nevertheless.
+    """
     with suppress(OSError):
         record = _folder(backend) / f"{os.getpid()}.{uuid4().hex}"
         record.parent.mkdir(parents=True, exist_ok=True)
@@ -51,13 +54,16 @@ def report_healed(backend: Backend) -> None:
 
 
 def _folder(backend: Backend) -> Path:
-    """Each cluster has a password of its own, whatever its backend."""
+    """The folder with the records of this cluster's open faults.
+
+    Its name is a hash of the password, because each cluster has its own, whatever its backend.
+    """
     password = backend.view(backend.topology.central).credentials.password
     return directories.cache() / "faults" / sha256(password.encode()).hexdigest()[:12]
 
 
 def _remove(record: Path) -> bool:
-    """Whether the record was still there."""
+    """Delete the record, and return whether it was still there."""
     try:
         record.unlink()
     except FileNotFoundError:

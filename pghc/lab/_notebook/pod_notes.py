@@ -34,7 +34,7 @@ def shows_pods(backend: Backend) -> bool:
 
 @contextmanager
 def without_notes() -> Iterator[None]:
-    """For a check: its faults are not the reader's experiment."""
+    """Show no notes about pods during the block. A check's faults are not the reader's experiment."""
     was_muted, _notes.is_muted = _notes.is_muted, True
     try:
         yield
@@ -67,7 +67,10 @@ def show_server_fault(backend: Backend, fault: str, node: str) -> None:
 
 
 def show_link_fault(backend: Backend, fault: str, source: str, way: str) -> None:
-    """``way``: the link in words, such as "from us-east to ap-south"."""
+    """Say which gateway pods the fault of a link hits.
+
+    ``way``: the link in words, such as "from us-east to ap-south".
+    """
     if shows_pods(backend):
         what = f"The fault “{fault}” hits the gateway pods that carry the traffic {way}."
         _show(what, f"kubectl logs deploy/gateway -n {source} --tail 4")
@@ -91,7 +94,7 @@ class PodLosses:
 
 
 def show_loss(backend: Backend, name: str) -> None:
-    """``name``: a server or a region."""
+    """Name the pods that the loss of ``name`` hits, which is a server or a region."""
     if not shows_pods(backend):
         return
     if name in backend.topology.names:
@@ -115,6 +118,7 @@ def _pod_arguments(server: Node) -> str:
 
 
 def _show(what: str, command: str) -> None:
+    """Display a note and its kubectl command, at most once per cell."""
     from IPython.display import Pretty, display  # only a notebook has it
 
     cell = current_shell().execution_count

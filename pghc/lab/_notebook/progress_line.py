@@ -40,7 +40,10 @@ def line(text: str) -> Iterator[Progress]:
 
 @contextmanager
 def with_clock(tell: Progress, work: str) -> Iterator[Progress]:
-    """The block gets a function for the steps of ``work``. The time so far keeps running during a long step."""
+    """Report the current step of ``work`` and the elapsed time to ``tell`` during the block.
+
+    The block gets a function for the steps of ``work``. The time so far keeps running during a long step.
+    """
     began = time.monotonic()
     step = "beginning"
     has_ended = threading.Event()

@@ -19,7 +19,10 @@ CLOSED = (
 
 
 def shorten_errors(shell: Any) -> None:
-    """``shell``: the IPython shell, or None outside a notebook. The cell still fails."""
+    """Make a notebook show our errors, and those of closed connections, without a traceback.
+
+    ``shell``: the IPython shell, or None outside a notebook. The cell still fails.
+    """
     for library in ("kazoo", "psycopg"):
         logging.getLogger(library).addHandler(logging.NullHandler())  # our errors contain the relevant part
     if shell is not None:
@@ -28,7 +31,10 @@ def shorten_errors(shell: Any) -> None:
 
 
 def _is_no_late_reply(record: logging.LogRecord) -> bool:
-    """A kernel that restarts during a cell replies on a socket that it has closed, and logs that in the terminal."""
+    """Whether to keep a log record: all but those about a reply on a closed socket.
+
+    A kernel that restarts during a cell replies on a socket that it has closed, and logs that in the terminal.
+    """
     error = record.exc_info[1] if record.exc_info else None
     return getattr(error, "errno", None) != errno.ENOTSOCK
 
@@ -41,7 +47,7 @@ def _show(shell: Any, kind: type[BaseException], error: BaseException, trace: Tr
 
 
 def _line_for(error: BaseException) -> str | None:
-    """None for an error that needs its traceback."""
+    """The short message for an error, or None if the error needs its traceback."""
     if isinstance(error, NotRunning):
         return f"{error} In a lesson: run the first cell again."
     if isinstance(error, PghcError):

@@ -22,7 +22,7 @@ GAP = 3
 
 
 def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[Message]]) -> Plot:
-    """One panel for each run, by its name. ``reader``: the region whose order of delivery is shown."""
+    """A figure of the order in which the region ``reader`` delivered writes, with one panel per named run."""
     plot = Plot(9, 0.7 + len(runs) * (0.7 + 0.55 * len(regions)))
     panels = plot.subplots(len(runs), 2, squeeze=False, width_ratios=[3.6, 1])
     findings = []
@@ -40,7 +40,10 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
 
 
 class _DeliveryRun:
-    """``writes`` are in the order in which they were made, and are numbered in that order."""
+    """Draws and describes how the writes of one run reached the region ``reader``.
+
+    ``writes`` are in the order in which they were made, and are numbered in that order.
+    """
 
     def __init__(self, regions: Sequence[str], reader: str, writes: Sequence[Message]) -> None:
         self._regions = regions

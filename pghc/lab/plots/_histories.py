@@ -17,7 +17,10 @@ Places = dict[float, int]
 
 
 def histories(named: Mapping[str, Sequence[Call]]) -> Plot:
-    """One panel per history. Starts and ends are in the order of time, not to scale."""
+    """A figure that shows whether each history of a register is linearizable.
+
+    One panel per history. Starts and ends are in the order of time, not to scale.
+    """
     all_calls = {name: [Call(*call) for call in history] for name, history in named.items()}
     heights = [0.7 + 0.42 * len(_clients(calls)) for calls in all_calls.values()]
     plot = Plot(9, 1.1 + sum(heights))

@@ -28,7 +28,7 @@ def held_back(messages: Sequence[Message]) -> dict[tuple[str, str], float]:
 
 
 def draw_wait(axes: Axes, label: str, arrived: float, delivered: float, height: float, colour: str) -> None:
-    """A bar along a region's line, from a hollow mark to a filled one."""
+    """Draw a write's hold-back as a bar along a region's line, from a hollow mark to a filled one."""
     axes.plot([arrived, delivered], [height, height], color=colour, linewidth=8, alpha=0.35, solid_capstyle="butt")
     axes.plot(arrived, height, "o", color="white", markeredgecolor=colour, markeredgewidth=1.5, markersize=8, zorder=4)
     axes.plot(delivered, height, "o", color=colour, markersize=8, zorder=4)

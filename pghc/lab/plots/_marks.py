@@ -14,7 +14,7 @@ Point = tuple[float, float]
 
 
 def write(axes: Axes, text: str, at: Point, offset: Point, size: float = 8, colour: str = INK, **style: Any) -> None:
-    """A label that is ``offset`` points away from its place."""
+    """Draw a label that is ``offset`` points away from its place."""
     axes.annotate(text, at, xytext=offset, textcoords="offset points", fontsize=size, color=colour, **style)
 
 

@@ -16,7 +16,7 @@ from pghc.lab.plots.sequence import _draw_leaders
 
 
 def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: Delivered) -> Plot:
-    """The leader, each region's count over time, and each region's sequence. The title is the verdict."""
+    """A figure of the leader, each region's count of deliveries over time, and their order, titled by the verdict."""
     regions = list(delivered)
     plot = Plot(9, 5.6)
     leaders, counts, sequences = plot.subplots(3, height_ratios=[1, 9, 3])

@@ -87,7 +87,7 @@ class Diagram(NamedTuple):
 
 
 class _Inversion(NamedTuple):
-    """``region`` showed ``later`` for ``ms`` milliseconds without ``earlier``."""
+    """Two writes in the wrong order: ``region`` showed ``later`` for ``ms`` milliseconds without ``earlier``."""
 
     earlier: str
     later: str
@@ -223,6 +223,7 @@ class _Placer:
         return one.origin == other.origin and distance <= 0.1 * self.width
 
     def _write(self, message: Message, *, is_tagged: bool) -> Write:
+        """The placed mark of one write, with its paths to the other regions."""
         region_index = self._regions.index(message.origin)
         at = self._on_region(message.origin, message.seen[message.origin])
         logged_at = None

@@ -63,6 +63,7 @@ def bare(axes: Axes, *, left: bool = False) -> None:
 
 
 def logarithmic(axes: Axes, subs: Sequence[float]) -> None:
+    """Make the x axis logarithmic. On a wide axis, ``subs`` are the multiples of each power of ten with a tick."""
     axes.set_xscale("log")
     shown = [each.dataLim.intervalx for each in axes.get_shared_x_axes().get_siblings(axes)]
     low, high = min(each[0] for each in shown), max(each[1] for each in shown)

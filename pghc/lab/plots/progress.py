@@ -48,7 +48,7 @@ def lag(
     seconds: Sequence[float], behind: Mapping[str, Sequence[float]], unit: str = "entries",
     faults: Iterable[Fault] = (), heading: str = "", silent: Mapping[str, Sequence[bool]] | None = None,
 ) -> Plot:  # fmt: skip
-    """How far each server lagged. ``silent``: by server, at which moments it did not answer."""
+    """A figure of how far each server lagged. ``silent``: by server, at which moments it did not answer."""
     plot = Plot(9, 3.6)
     axes = plot.subplots()
     shade(axes, faults)

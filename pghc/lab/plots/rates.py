@@ -35,7 +35,7 @@ def ladder(rungs: Sequence[Rung], heading: str = "") -> Plot:
 
 
 def ladders(groups: Mapping[str, Sequence[Rung]]) -> Plot:
-    """As `ladder`, one panel per group of writers that had the same number of appends in flight."""
+    """A figure like `ladder`, with one panel per group of writers that had the same number of appends in flight."""
     sizes = [max(len(rungs), 1) for rungs in groups.values()]
     plot = Plot(9, 1.2 + sum(0.7 + 0.35 * size for size in sizes))
     every = plot.subplots(len(groups), 1, sharex=True, squeeze=False, height_ratios=sizes)[:, 0]
