@@ -27,9 +27,9 @@ There are four stages. Only the first touches a server, and only the last writes
 =======  ==============  =========================  ===================================================================
 stage    folder          gives                      which is
 =======  ==============  =========================  ===================================================================
-execute  ``_search``     a `Trial` of each group    its runs. ``_replication`` plays a schedule on ``_postgres``, and
-                                                    one of the ``_executors`` runs each transaction
-check    ``_checker``    an `Outcome` of a trial    its findings, with an `Anomaly` for every run that is not safe
+execute  ``_search``     a `PlayedGroup`, or trial  a group's runs. ``_replication`` plays a schedule on ``_postgres``,
+                                                    and one of the ``_executors`` runs each transaction
+check    ``_checker``    a trial's `GroupOutcome`   its findings, with a `RunAnomaly` for every run that is not safe
 analyse  ``_analysis``   a `Summary` of all         the causes, each with its shortest *counterexample*, and the plan
 render   ``_report``     text, HTML and JSON        what the user reads, where a counterexample is a "story"
 =======  ==============  =========================  ===================================================================

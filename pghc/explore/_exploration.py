@@ -186,11 +186,12 @@ class Exploration:
 
     @property
     def scope(self) -> str:
+        """The groups to explore, in words."""
         return scope_of(self.given.transactions, together=self.together, triples=self.triples)
 
     @property
     def repeats(self) -> int:
-        """0 if there is no search for start states."""
+        """How often the search for start states repeats a transaction. 0 if there is no such search."""
         repeats = self.given.settings.repeats
         if self.together:
             return 0
@@ -207,11 +208,13 @@ class Exploration:
 
     @property
     def other_databases(self) -> tuple[str, ...]:
+        """The environment variables that may lead the application to another database."""
         return self.suspect_variables if self.given.settings.has_application else ()
 
     def run(self, listener: Listener, report: Callable[[Callable[[], Summary]], None]) -> None:
-        """Calls ``report`` before the clean-up, with a function that sums the runs up.
+        """Start a scratch server, and search all groups under each replication.
 
+        Calls ``report`` before the clean-up, with a function that sums the runs up.
         It does so after an interrupt, too, and after an error unless that only says that the input is wrong.
         """
         searches = _Searches(self, Schema(), frozenset(), None, listener)
@@ -228,7 +231,7 @@ class Exploration:
             report(searches.summary)
 
     def run_on(self, regions: ReplicatedRegions, progress: Progress, played: Callable[[], None]) -> Result:
-        """On regions that have the schema already. ``played`` is called whenever a stage advances."""
+        """Explore on regions that have the schema already. ``played`` is called whenever a stage advances."""
         schema, listener = regions.catalog.schema, Listener(begins=progress, advances=played)
         searches = _Searches(self, schema, ignored_in(self.given.settings.ignore, schema), None, listener)
         searches.on_first_rows(regions)
@@ -323,7 +326,10 @@ class _Searches:
         return any(search.orders for search in self._searches.values())
 
     def run(self, scratch: Scratch, catalog: Catalog, links: ExitStack) -> None:
-        """The last regions stay connected until the caller closes ``links``."""
+        """Search under each replication in turn, and probe the application for timers and caches.
+
+        The last regions stay connected until the caller closes ``links``.
+        """
         bench, progress = self._bench, self._listener.begins
         if bench:
             progress("running each operation alone")
@@ -347,7 +353,10 @@ class _Searches:
             search.run()
 
     def on_further_states(self, regions: ReplicatedRegions) -> None:
-        """A refusal on a later state is not a counterexample. So it ends the search, and does not fail the run."""
+        """Play pairs from further start states. The first call searches for those states.
+
+        A refusal on a later state is not a counterexample. So it ends the search, and does not fail the run.
+        """
         repeats = self._exploration.repeats
         if not repeats or (self._states and self._states.reach.is_cut_short):
             return
@@ -385,7 +394,10 @@ class _Searches:
 
 
 def _is_interrupt(error: BaseException | None) -> bool:
-    """An interrupt in the middle of a query may turn into an error of its connection."""
+    """Whether the error is an interrupt, or was raised during one.
+
+    An interrupt in the middle of a query may turn into an error of its connection.
+    """
     return error is not None and (isinstance(error, KeyboardInterrupt | SystemExit) or _is_interrupt(error.__context__))
 
 
@@ -396,6 +408,7 @@ def _why_stopped(error: BaseException) -> str:
 
 
 def caution(variables: Sequence[str]) -> str:
+    """The warning that these environment variables may name another database."""
     return (
         f"Your commands get {printable(listed(variables))}, which may name another database. If the application uses "
         "that, `migrate` and the operations change it, and their work there is not judged. Unset it, or set it to "
@@ -404,6 +417,7 @@ def caution(variables: Sequence[str]) -> str:
 
 
 def _check_reached(application: Application, effects: Mapping[str, Effect]) -> None:
+    """Refuse the application if none of its operations has sent SQL to the scratch server."""
     if not any(effect.sql for effect in effects.values()):
         name, last = list(effects.items())[-1]
         remedy = f"The client of {quoted([name])} gets {answer(last.answer)}. {OTHER_DATABASE}"

@@ -16,7 +16,9 @@ from pghc.explore._report.warnings import warning_text
 
 
 class Result:
-    """True if every case is safe as marked and there is no warning, apart from what is accepted. It prints the report.
+    """The cases, causes, warnings and plan of an exploration.
+
+    True if every case is safe as marked and there is no warning, apart from what is accepted. It prints the report.
 
     ``cases``: one for each pair or group, under the first replication. ``warnings``: what the runs could not test, and
     is not accepted. ``orders``: the number of schedules, including the skipped ones. ``incomplete``: why the search

@@ -11,15 +11,18 @@ def printable(text: str) -> str:
 
 
 def listed(items: Iterable[str], last: str = "and") -> str:
+    """The items as "a, b and c"."""
     *others, final = list(items) or [""]
     return f"{', '.join(others)} {last} {final}" if others else final
 
 
 def quoted(names: Iterable[str]) -> str:
+    """The names as a list in a sentence, each in double quotes."""
     return listed(f'"{printable(name)}"' for name in names)
 
 
 def counted(count: int, noun: str) -> str:
+    """The number with its noun, as "1 row" or "2 rows"."""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 

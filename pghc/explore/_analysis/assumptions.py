@@ -38,7 +38,10 @@ class Assumed(StrEnum):
 
 
 class Premise(NamedTuple):
-    """``subjects``: tables, keys, columns, operations or variables, as the kind says."""
+    """An assumption of the plan, or a doubt for which it orders some operations.
+
+    ``subjects``: tables, keys, columns, operations or variables, as the kind says.
+    """
 
     kind: Assumed
     subjects: tuple[str, ...] = ()
@@ -52,13 +55,17 @@ class Premise(NamedTuple):
 
 
 def premises_of(surveys: Sequence[Survey], groups: Sequence[Collection[str]]) -> Iterator[Premise]:
-    """``groups``: those of the plan. An unsafe pair within one needs no assumption, because order cures all of it."""
+    """The assumptions on which a plan with these groups rests.
+
+    ``groups``: those of the plan. An unsafe pair within one needs no assumption, because order cures all of it.
+    """
     survey, evidence = surveys[0], surveys[0].evidence
     usage, reach = survey.usage, evidence.reach
     unsafe = {result.trial.names for result in survey.results if result.findings["plain"] != "safe"}
     keys = _chosen_keys(survey)
     by_table: dict[str, list[tuple[str, ...]]] = defaultdict(list)
-    for one, other in (combinations if evidence.together else combinations_with_replacement)(usage, 2):
+    combine = combinations if evidence.together else combinations_with_replacement
+    for one, other in combine(usage, 2):
         is_cured = (one, other) in unsafe and share_a_group(groups, (one, other))
         if usage[one].writes and usage[other].writes and not is_cured:
             read = (usage[one].writes & usage[other].reads) | (usage[other].writes & usage[one].reads)
@@ -102,7 +109,7 @@ def _chosen_keys(survey: Survey) -> dict[str, set[tuple[str, ...]]]:
 
 
 def _uncontested(keys: Mapping[str, set[tuple[str, ...]]], surveys: Sequence[Survey]) -> Iterator[str]:
-    """Those to which no two transactions of a run have given the same value."""
+    """The unique keys to which no two transactions of a run have given the same value."""
     contested = set()
     for check in chain.from_iterable(survey.checks for survey in surveys):
         for run in check.trial.runs.replicated:
@@ -113,6 +120,7 @@ def _uncontested(keys: Mapping[str, set[tuple[str, ...]]], surveys: Sequence[Sur
 
 
 def _new_keys(effect: Effect) -> set[tuple[str, tuple[str, ...], tuple[Value, ...]]]:
+    """The values that a transaction has added to unique keys, each as table, columns and values."""
     total: Counter[tuple[str, tuple[str, ...], tuple[Value, ...]]] = Counter()
     for row, count in effect.changes:
         for key in row.table.unique:

@@ -20,7 +20,9 @@ from pghc.explore._model.values import Column
 
 @dataclass(frozen=True)
 class RootCause:
-    """``findings``: its worst one under each kind of delivery. ``replications``: that as marked, under each of them.
+    """Related conflicts of one or more groups, which the report tells as one cause.
+
+    ``findings``: its worst one under each kind of delivery. ``replications``: that as marked, under each of them.
 
     ``anomaly``: the one in its ``example``, which is a run of ``trial``. An unknown has no example.
     """
@@ -39,6 +41,7 @@ class RootCause:
 
     @property
     def told_with(self) -> str:
+        """The replication under which its example ran."""
         return self.trial.replication
 
     @property
@@ -51,13 +54,17 @@ class RootCause:
 
     @property
     def is_open(self) -> bool:
+        """Whether the user has neither cured it by order nor accepted it."""
         return self.findings["marked"] != "safe" and self.entry is None
 
 
 def causes_of(
     conflicts: Sequence[GroupConflict], surveys: Sequence[Survey], operations: Sequence[str]
 ) -> list[RootCause]:
-    """The worst causes are first. Time stamps follow, and accepted or cured causes are last."""
+    """Group the conflicts into causes, in the order of the report.
+
+    The worst causes are first. Time stamps follow, and accepted or cured causes are last.
+    """
 
     def place(cause: RootCause) -> tuple[int, ...]:
         return not cause.is_open, cause.is_time_stamp, rank(cause.findings["marked"]), rank(cause.findings["plain"])
@@ -81,7 +88,7 @@ def _grouped(conflicts: Sequence[GroupConflict]) -> list[list[GroupConflict]]:
 
 
 def _kinship(conflicts: Sequence[GroupConflict]) -> Hashable:
-    """Equal for the subjects that make one cause, such as two columns that are always written together."""
+    """A key shared by the subjects of one cause, such as two columns that are always written together."""
     kind, subject = conflicts[0].topic
     groups = frozenset(conflict.outcome.trial.names for conflict in conflicts)
     if kind is AnomalyKind.SEQUENCE:
@@ -114,10 +121,9 @@ def _cause(conflicts: Sequence[GroupConflict], surveys: Sequence[Survey], operat
     subjects = sorted({conflict.subject for conflict in conflicts}, key=str)
     groups = tuple(dict.fromkeys(outcome.trial.names for outcome in by_outcome))
     touched = set[str]().union(*groups)
-    for survey in (
-        surveys if first.kind is AnomalyKind.SEQUENCE else ()
-    ):  # after the first collision, all users had ranges
-        touched.update(*(check.trial.names for check in survey.checks if check.trial.ranged))
+    if first.kind is AnomalyKind.SEQUENCE:  # after the first collision, all users had ranges
+        for survey in surveys:
+            touched.update(*(check.trial.names for check in survey.checks if check.trial.ranged))
     trial, anomaly, example = most_telling(candidates)
     columns = [subject for subject in subjects if isinstance(subject, Column)]
     is_ignorable = first.kind is AnomalyKind.COLUMN and all(decides_nothing(column, surveys) for column in columns)
@@ -137,7 +143,10 @@ def _cause(conflicts: Sequence[GroupConflict], surveys: Sequence[Survey], operat
 
 
 def _witnesses(conflicts: Sequence[GroupConflict], delivery: str) -> list[Witness]:
-    """``conflicts``: of one group. A collision of sequences shows best in a key."""
+    """The runs that show these conflicts under one kind of delivery.
+
+    ``conflicts``: of one group. A collision of sequences shows best in a key.
+    """
     outcome, topics = conflicts[0].outcome, {conflict.topic for conflict in conflicts}
     witnesses = outcome.witnesses(outcome.trial.deliveries[delivery])
     if outcome.collisions:

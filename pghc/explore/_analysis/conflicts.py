@@ -34,7 +34,10 @@ class GroupConflict(NamedTuple):
 
 
 def conflicts_of(outcomes: Iterable[GroupOutcome], entries: Sequence[AcceptLine]) -> list[GroupConflict]:
-    """Every unsafe group has a conflict, unless it is only untested, or only repeats that of one of its pairs."""
+    """The conflicts of all groups, each with the entry that accepts it, if any.
+
+    Every unsafe group has a conflict, unless it is only untested, or only repeats that of one of its pairs.
+    """
     found: list[GroupConflict] = []
     for outcome in outcomes:
         for (kind, subject), remains in _topics(outcome).items():
@@ -49,7 +52,7 @@ def is_within(smaller: Sequence[str], larger: Sequence[str]) -> bool:
 
 
 def _topics(outcome: GroupOutcome) -> dict[Topic, bool]:
-    """Each with whether it remains as marked."""
+    """The topics of a group's anomalies, each with whether it remains as marked."""
     if outcome.collisions:  # the same transactions with ranges have an outcome of their own, with all other causes
         return {(AnomalyKind.SEQUENCE, sequence): True for sequence in outcome.collisions}
     topics = {}
@@ -75,8 +78,10 @@ def _entry_for(topic: Topic, outcome: GroupOutcome, entries: Sequence[AcceptLine
 
 
 def _repeats_a_pair(conflict: GroupConflict, of_pairs: Sequence[GroupConflict]) -> bool:
-    """Whether it is that of a triple, whose third operation is a bystander."""
-    for pair in of_pairs if len(conflict.outcome.trial.names) > 2 else ():
+    """Whether a triple's conflict is only that of one of its pairs, so that the third operation is a bystander."""
+    if len(conflict.outcome.trial.names) <= 2:
+        return False
+    for pair in of_pairs:
         if (
             pair.topic == conflict.topic
             and pair.is_part_of(conflict.outcome)

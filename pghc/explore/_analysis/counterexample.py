@@ -18,7 +18,10 @@ from pghc.explore._model.schedule import Step
 
 
 class Counterexample(NamedTuple):
-    """``wrong``: the steps after which the finding shows. ``tables``: the tables to show; empty means all."""
+    """A wrong run, cut down to the steps that show its finding.
+
+    ``wrong``: the steps after which the finding shows. ``tables``: the tables to show; empty means all.
+    """
 
     trial: PlayedGroup
     verdict: RunVerdict
@@ -41,7 +44,7 @@ class Counterexample(NamedTuple):
 
 
 def of_group(outcome: GroupOutcome, delivery: str) -> Counterexample | None:
-    """The shortest one for the group's finding under this kind of delivery."""
+    """The shortest counterexample for the group's finding under this kind of delivery."""
     admits, finding = outcome.trial.deliveries[delivery], outcome.findings[delivery]
     verdicts = [verdict for verdict in outcome.check.verdicts if verdict.finding == finding and verdict.occurs(admits)]
     return _shortest(outcome.trial, verdicts)
@@ -50,7 +53,7 @@ def of_group(outcome: GroupOutcome, delivery: str) -> Counterexample | None:
 def most_telling(
     candidates: Sequence[tuple[GroupOutcome, Witness]],
 ) -> tuple[PlayedGroup, RunAnomaly, Counterexample | None]:
-    """Of the witnesses of one cause, the one with the worst harm. Among equals, the one that is easiest to follow."""
+    """Choose the witness of a cause with the worst harm. Among equals, choose the one that is easiest to follow."""
     places = [(*_mildness(*candidate), *_difficulty(*candidate)) for candidate in candidates]
     first_place = min(places)
     best = [candidate for candidate, place in zip(candidates, places, strict=True) if place == first_place]
@@ -65,7 +68,10 @@ def most_telling(
 
 
 def _mildness(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
-    """Lower for a refusal in any order, a silent loss, a worse finding, and harm that surely comes from the table."""
+    """A sort key that puts the witness with the worst harm first.
+
+    Lower for a refusal in any order, a silent loss, a worse finding, and harm that surely comes from the table.
+    """
     anomaly, verdict, position = witness
     is_loud = outcome.trial.replication == POSTGRES
     is_conflict, is_indirect = anomaly.variant is not Variant.ALONE, anomaly.variant is Variant.INDIRECT
@@ -80,7 +86,10 @@ def _mildness(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
 
 
 def _difficulty(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
-    """Two operations at the same time are easier to follow than one that overtakes another."""
+    """A sort key that puts the simplest witness first.
+
+    Two operations at the same time are easier to follow than one that overtakes another.
+    """
     run, names = witness.verdict.raw, outcome.trial.names
     writes = sum(len(effect.changes) for effect in run.effects.values())
     is_only_a_time = witness.anomaly.variant is Variant.TIME
@@ -91,7 +100,9 @@ def _difficulty(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
 def _shortest(trial: PlayedGroup, verdicts: Iterable[RunVerdict]) -> Counterexample | None:
     examples = []
     for verdict in verdicts:
-        for needed, wrong in _ways(verdict) if verdict.is_counterexample else ():
+        if not verdict.is_counterexample:
+            continue
+        for needed, wrong in _ways(verdict):
             examples.append(Counterexample(trial, verdict, verdict.run.schedule.past([*needed, *wrong]), wrong))
     return min(examples, key=lambda example: (len(example.steps), not _shows_a_dropped_write(example)), default=None)
 
@@ -130,6 +141,9 @@ def _first_misleading(verdict: RunVerdict, region: int) -> Step | None:
 
 
 def _shows_a_dropped_write(example: Counterexample) -> bool:
-    """Under last-writer-wins that is the message, so such an example is better than another of its length."""
+    """Whether a region drops an arriving write in one of the example's steps.
+
+    Under last-writer-wins that is the message, so such an example is better than another of its length.
+    """
     losses = chain.from_iterable(example.verdict.run.losses.get(step, ()) for step in example.steps)
     return any(loss.kind != "overwritten" for loss in losses)

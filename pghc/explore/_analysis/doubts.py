@@ -25,7 +25,10 @@ ACCEPTABLE = {Assumed(kind.label): kind for kind in UnrunWrite}
 def doubts_of(
     surveys: Sequence[Survey], accepted: Sequence[GroupConflict], readers: Collection[str]
 ) -> Iterator[Premise]:
-    """The pairs of each doubt share their first operation. ``readers``: the `plain_readers` that are not accepted."""
+    """The reasons why operations without a finding may still need order.
+
+    The pairs of each doubt share their first operation. ``readers``: the `plain_readers` that are not accepted.
+    """
     survey = surveys[0]
     writers = {}
     for behaviour in survey.behaviours:
@@ -63,7 +66,10 @@ def _doubt(kind: Assumed, name: str, tables: Iterable[str], others: Iterable[str
 
 
 def _limits(survey: Survey, writers: Collection[str], accepted: Sequence[GroupConflict]) -> Iterator[Premise]:
-    """A limit would show as a stale read. So only a user who has accepted that of this pair and table is not told."""
+    """The doubts about limits that may lie beyond the search.
+
+    A limit would show as a stale read. So only a user who has accepted that of this pair and table is not told.
+    """
     excused = set()
     for conflict in accepted:
         if conflict.kind is AnomalyKind.STALE_READ:
@@ -103,5 +109,5 @@ def plain_readers(survey: Survey) -> set[str]:
 
 
 def _altered(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]:
-    """The tables in which it has changed a value."""
+    """The tables in which the transaction has changed a value."""
     return set[str]().union(*(tables_in(without(ignored, effect.changes)) for effect in behaviour.effects))

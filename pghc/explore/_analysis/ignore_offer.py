@@ -20,6 +20,7 @@ BUSY_SHARE, BUSY_OPERATIONS = 2 / 3, 4
 
 
 def decides_nothing(column: Column, surveys: Sequence[Survey]) -> bool:
+    """Whether the column looks like bookkeeping, and no condition or operation seems to depend on its value."""
     for survey in surveys:
         if survey.evidence.why_incomplete:  # the missing runs might show what it decides
             return False
@@ -37,7 +38,7 @@ def decides_nothing(column: Column, surveys: Sequence[Survey]) -> bool:
 
 
 def _looks_like_bookkeeping(column: Column, checks: Sequence[Check], operations: int) -> bool:
-    """It only gets the present time. Or nearly every operation leaves a text there, besides its own work."""
+    """Whether the column only gets the present time, or a text that most operations leave besides their own work."""
     values: set[Value] = set()
     writers: set[str] = set()
     for check in checks:
@@ -58,7 +59,7 @@ def _looks_like_bookkeeping(column: Column, checks: Sequence[Check], operations:
 
 
 def _is_in_a_condition(column: Column, survey: Survey) -> bool:
-    """Of a constraint, or of a statement, view or function that an operation has used."""
+    """Whether a constraint tests the column, or a statement, view or function that an operation has used does."""
     table, word = survey.evidence.schema.tables[column.table], column.name.lower()
     if table.is_constrained(column.name) or word in sql_text.all_words(table.checks):
         return True
@@ -73,14 +74,16 @@ def _is_in_a_condition(column: Column, survey: Survey) -> bool:
 
 
 def _steers(column: Column, check: Check, overwriters: Collection[str]) -> bool:
-    """Whether the application's own code may act on it: a transaction does something else after the column's writer.
+    """Whether the application's own code may act on the column: a transaction does something else after its writer.
 
     The ``overwriters`` write it also if it has a value, so they do not ask whether it is null.
     """
     for run in check.serial:
         writer, *later = run.schedule.orders[0]
         changes = _changes(column, run.effects[writer])
-        for reader in later if changes else ():
+        if not changes:
+            continue
+        for reader in later:
             effects = [serial.effects[reader] for serial in check.serial]
             may_test_null = any(old is None for old, _ in changes) and check.trial.names[reader] not in overwriters
             if may_test_null and any(_changes(column, effect) for effect in effects):
@@ -108,7 +111,7 @@ def _has_other_reason(column: Column, writer: Effect, reader: Sequence[Effect]) 
 
 
 def _reacts(column: Column, check: Check, transaction: int) -> bool:
-    """Whether its result depends on the order, apart from the column itself."""
+    """Whether the transaction's result depends on the order, apart from the column itself."""
     serial = Check(check.trial, check.ignored | {column}).serial
     return len({run.effects[transaction].result for run in serial}) > 1
 
@@ -116,11 +119,15 @@ def _reacts(column: Column, check: Check, transaction: int) -> bool:
 def _absence_is_disputed(column: Column, check: Check) -> bool:
     """Whether a region ends with null in a row in which a transaction has set the column."""
     for run in check.trial.runs.replicated:
-        for effect in () if run.blocked else run.effects.values():
+        if run.blocked:
+            continue
+        for effect in run.effects.values():
             for identity, (old, new) in effect.updates.items():
                 if identity.table.name != column.table or old.cells[column.name] is not None:
                     continue
-                for end in run.ends if new.cells[column.name] is not None else ():
+                if new.cells[column.name] is None:
+                    continue
+                for end in run.ends:
                     versions = [(row.cells[column.name], count) for row, count in end if row.identity == identity]
                     if not versions or (None, 1) in versions:
                         return True

@@ -21,7 +21,10 @@ from pghc.explore._model.warning import Caveat, WarningKind
 
 
 class Summary:
-    """``surveys``: one for each replication. ``accepted``: the user's reasons, by name."""
+    """The causes, the warnings and the plan of an exploration, over all replications.
+
+    ``surveys``: one for each replication. ``accepted``: the user's reasons, by name.
+    """
 
     def __init__(self, surveys: Sequence[Survey], accepted: Mapping[str, str]) -> None:
         self.surveys, self._accepted = surveys, accepted
@@ -56,7 +59,7 @@ class Summary:
 
     @cached_property
     def plan(self) -> Routing:
-        """It holds for all replications."""
+        """Where each operation may run. The plan holds for all replications."""
         groups, _ = self._groups_and_reasons
         free = set(self.operations).difference(self._untested, *groups)
         concerned = set[str]().union(*(cause.operations for cause in self.incurable))
@@ -81,7 +84,7 @@ class Summary:
 
     @cached_property
     def premises(self) -> list[Premise]:
-        """They hold for the plan with the offered `ignore`, too. One order of all needs none."""
+        """The plan's assumptions. They hold with the offered `ignore`, too. One order of all needs none."""
         return [] if self.why_incomplete else list(premises_of(self.surveys, self.with_ignore.plan.groups))
 
     @cached_property
@@ -137,6 +140,7 @@ class Summary:
 
     @property
     def ignorable(self) -> list[Column]:
+        """The columns that the report offers to ignore."""
         return list(chain.from_iterable(cause.ignorable for cause in self.causes if cause.is_open))
 
     @cached_property
@@ -161,6 +165,7 @@ class Summary:
         return [entry for entry in self.entries if entry not in used and not (self.left_out or self.why_incomplete)]
 
     def entry_for(self, warning: Caveat) -> AcceptLine | None:
+        """The entry of ``[accept]`` that accepts the warning, if any."""
         for entry in self.entries:
             if entry.name == warning.name or (not entry.operations and entry.covers(warning.kind, warning.subject, ())):
                 return entry
@@ -170,7 +175,8 @@ class Summary:
     def names_in(self, outcome: GroupResult) -> list[str]:
         """The names of the causes of a group. That of an untested operation is its warning."""
         names = []
-        for cause in self.causes if outcome.findings["plain"] != "safe" else ():
+        candidates = self.causes if outcome.findings["plain"] != "safe" else []
+        for cause in candidates:
             is_of_its_kind = (cause.kind is AnomalyKind.SEQUENCE) == bool(outcome.collisions)
             is_touched = any(is_within(group, outcome.trial.names) for group in cause.groups)
             if is_touched and is_of_its_kind and outcome.trial.replication in cause.replications:

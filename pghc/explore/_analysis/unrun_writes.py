@@ -68,7 +68,10 @@ def _triggered(behaviour: Behaviour, schema: Schema) -> set[str]:
 
 
 def _verbs_seen(behaviour: Behaviour, tables: Collection[str], *, is_updated: bool) -> set[str]:
-    """An update looks like a delete and an insert. ``is_updated``: take such a pair for an update."""
+    """The kinds of write that the transaction has made in these tables, as the verbs of `WrittenTable`.
+
+    An update looks like a delete and an insert. ``is_updated``: take such a pair for an update.
+    """
     verbs = set()
     for effect in behaviour.effects:
         added = len([row for row in effect.added if row.table.name in tables])

@@ -16,18 +16,22 @@ from pghc.explore._model.values import Column, Value, is_number, is_present_time
 
 
 def anomalies_of(verdict: RunVerdict) -> list[RunAnomaly]:
-    """The most evident ones, which may hide others. Empty if no rule fits."""
+    """The most evident anomalies of a run, which may hide others. Empty if no rule fits."""
     if not verdict.is_counterexample:
         return list(verdict.doubts)
     at_the_end = [_unlogged, _spoiled_columns, _replaced_rows, _differing_rows, _orphans, _claims, _stale_reads]
-    for rule in [_refusals, *([_misled_readers, _missed_rows] if verdict.finding == "reader" else at_the_end)]:
+    rules = [_misled_readers, _missed_rows] if verdict.finding == "reader" else at_the_end
+    for rule in [_refusals, *rules]:
         if found := list(dict.fromkeys(rule(verdict))):
             return found
     return []
 
 
 def _refusals(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """Two regions insert the same e-mail address, so a link stops, or Spock discards the second transaction."""
+    """Find the transactions that a region has refused to apply.
+
+    For example, two regions insert the same e-mail address, so a link stops, or Spock discards the second transaction.
+    """
     run = verdict.raw
     if run.blocked and (refusal := run.refusal):
         former = run.effects[run.blocked.transaction].table_named_in(f"{refusal.message} {refusal.key}")
@@ -40,7 +44,10 @@ def _refusals(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _of_refusal(run: PlayedRun, step: Step, refusal: Refusal, of_a_conflict: Variant) -> RunAnomaly:
-    """If the region has just the rows on which the transaction ran, no other transaction is to blame."""
+    """The anomaly of a transaction that a region has refused.
+
+    If the region has just the rows on which the transaction ran, no other transaction is to blame.
+    """
     kinds = {
         "key": AnomalyKind.KEY,
         "missing row": AnomalyKind.ROW,
@@ -56,14 +63,14 @@ def _of_refusal(run: PlayedRun, step: Step, refusal: Refusal, of_a_conflict: Var
 
 
 def _unlogged(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """A transaction writes an unlogged table, which no other region ever sees."""
+    """Find the unlogged tables in which the regions differ. No other region ever sees a write to such a table."""
     for table in _differing_tables(verdict):
         if not table.is_logged:
             yield _of_table(AnomalyKind.UNLOGGED, table)
 
 
 def _spoiled_columns(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """Two transactions update one row, and a column ends with a value that no single database gives."""
+    """Find the columns that end with a value that no single database gives, after two updates of one row."""
     for one, other, mine, theirs in _shared_rows(verdict.raw):
         identity = mine.new.identity
         for name in dict.fromkeys(mine.columns + theirs.columns):
@@ -82,21 +89,30 @@ def _spoiled_columns(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _replaced_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """Under last-writer-wins, two regions insert the same key, and one of the two rows disappears."""
+    """Find the tables that have lost an inserted row.
+
+    For example, under last-writer-wins, two regions insert the same key, and one of the two rows disappears.
+    """
     for loss in verdict.run.all_losses:
         if loss.kind in ("older", "overwritten") and loss.write == "insert" and not loss.row.is_ignored:
             yield _of_table(AnomalyKind.KEY, loss.row.table, Variant.REPLACED)
 
 
 def _differing_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """An update overtakes the insert of its row, so one region skips it."""
+    """Find the tables in which the regions end with different rows.
+
+    For example, an update overtakes the insert of its row, so one region skips it.
+    """
     truncated = {loss.row.table for loss in verdict.raw.all_losses if loss.kind == "truncate"}
     for table in _differing_tables(verdict):
         yield _of_table(AnomalyKind.ROW, table, Variant.TRUNCATE if table in truncated else Variant.PLAIN)
 
 
 def _orphans(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """One region deletes an item, while another inserts a review of it."""
+    """Find the new rows whose parent another transaction has deleted.
+
+    For example, one region deletes an item, while another inserts a review of it.
+    """
     for deleting, inserting in permutations(verdict.run.effects.values(), 2):
         deleted = [row for row in deleting.removed if row.identity not in deleting.updates and not row.is_ignored]
         for parent in deleted:
@@ -113,7 +129,10 @@ def _orphans(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _claims(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """Two workers set one job to 'running'. On one database, the second would not have written that value."""
+    """Find the columns that two transactions change in one row, where a serial write depends on the order.
+
+    For example, two workers set one job to 'running'. On one database, the second would not have written that value.
+    """
     for one, other, mine, theirs in _shared_rows(verdict.run):
         identity = mine.new.identity
         for name in [name for name in mine.columns if name in theirs.columns]:
@@ -125,7 +144,10 @@ def _claims(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _stale_reads(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """Two regions count the taken seats, and each books the last one."""
+    """Find the tables in which a transaction has missed a write that would have changed its result.
+
+    For example, two regions count the taken seats, and each books the last one.
+    """
     run = verdict.run
     for writer, reader in permutations(run.effects, 2):
         if writer in run.schedule.seen_by(reader):
@@ -137,7 +159,10 @@ def _stale_reads(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _misled_readers(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """An answer arrives in a region before its question."""
+    """Find the tables whose writes arrive in an order that misleads a reader.
+
+    For example, an answer arrives in a region before its question.
+    """
     effects, schedule = verdict.run.effects, verdict.run.schedule
     overtaken: set[str] = set()
     needed: set[str] = set()  # an insert needs no other row of its table
@@ -158,7 +183,10 @@ def _misled_readers(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _missed_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
-    """An update of all open purchases misses a new one, which a reader has already seen."""
+    """Find the tables that one transaction changes and another searches, if only for rows to write.
+
+    For example, an update of all open purchases misses a new one, which a reader has already seen.
+    """
     for writer, reader in permutations(verdict.run.effects.values(), 2):
         for table in sorted(_changed(writer) & reader.searched):
             yield RunAnomaly(AnomalyKind.READER, table, Variant.CONCURRENT, formerly=(None,))
@@ -178,7 +206,9 @@ def _of_table(kind: AnomalyKind, table: Table, variant: Variant = Variant.PLAIN)
 def _shared_rows(run: PlayedRun) -> Iterator[tuple[int, int, Update, Update]]:
     """Two transactions that the regions see in different orders, with their updates of one row."""
     for one, other in combinations(sorted(run.effects), 2):
-        for identity, mine in () if run.schedule.agrees_on([one, other]) else run.effects[one].updates.items():
+        if run.schedule.agrees_on([one, other]):
+            continue
+        for identity, mine in run.effects[one].updates.items():
             if theirs := run.effects[other].updates.get(identity):
                 yield one, other, mine, theirs
 
@@ -204,6 +234,7 @@ def _serial_values(verdict: RunVerdict, transaction: int, identity: TableRow, co
 
 
 def _nature(verdict: RunVerdict, transaction: int, identity: TableRow, column: str) -> Variant:
+    """Classify the transaction's write of a cell as the present time, a counter or a plain value."""
     values = list(chain.from_iterable(_serial_values(verdict, transaction, identity, column)))
     if any(map(is_present_time, values)):
         return Variant.TIME

@@ -11,7 +11,10 @@ from pghc.explore._model.rows import TableRow, net
 
 
 class Dependencies:
-    """The ``serial`` runs tell which tables a transaction reads. The ``watched`` runs, if any, also tell which rows."""
+    """Tells in which tables a transaction may have read another one's writes.
+
+    The ``serial`` runs tell which tables a transaction reads. The ``watched`` runs, if any, also tell which rows.
+    """
 
     def __init__(self, serial: Sequence[PlayedRun], watched: Sequence[PlayedRun] = ()) -> None:
         self._serial = serial
@@ -19,7 +22,7 @@ class Dependencies:
 
     @cached_property
     def by_table(self) -> Dependencies:
-        """The same, if reading a table counts as reading all its rows."""
+        """The dependencies if reading a table counts as reading all its rows."""
         return Dependencies(self._serial)
 
     def read_from_others(self, transaction: int) -> set[str]:
@@ -59,7 +62,7 @@ class Dependencies:
 
 
 def _changed(runs: Sequence[PlayedRun], transaction: int) -> set[TableRow]:
-    """The identities of its rows. An update of only ignored columns does not count."""
+    """The identities of the rows that the transaction changes. An update of only ignored columns does not count."""
     rows: set[TableRow] = set()
     for run in runs:
         rows.update(row.identity for row, _ in net(run.effects[transaction].changes))

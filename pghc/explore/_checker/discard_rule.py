@@ -19,6 +19,8 @@ from pghc.explore._model.values import Column, Field
 
 
 class Discarded(Enum):
+    """The kinds of values that are not compared in full."""
+
     NEW_UUID = auto()
     #: What a clock showed while the transaction ran, perhaps with an offset that we can measure.
     PRESENT_TIME = auto()

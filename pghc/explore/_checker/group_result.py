@@ -9,8 +9,9 @@ from pghc.explore._model.anomaly import Finding, rank, worst
 
 
 class GroupResult:
-    """The first of the ``outcomes`` is that of the first rows.
+    """The worst findings of one group of transactions, over all start states.
 
+    The first of the ``outcomes`` is that of the first rows.
     ``is_unproven``: nothing ever happened in its runs, or the exploration is incomplete.
     """
 

@@ -17,6 +17,7 @@ from pghc.explore._model.values import IGNORED, AnswerField, Column, Field, Igno
 
 
 def hidden(ignored: Collection[Column], where: Field, value: Value) -> Value:
+    """The value, or `IGNORED` if its field is an ignored column or shows one."""
     column = where if isinstance(where, Column) else where.origin
     return IGNORED if column in ignored else value
 
@@ -27,7 +28,7 @@ def without(ignored: Collection[Column], changes: Iterable[Change]) -> State:
 
 
 class Mask:
-    """The mask for the ``effects`` of one group.
+    """Hides the values of ignored columns in the runs of the group that has these ``effects``.
 
     Postgres tells which columns a query's result shows, but other answers do not. So two things in them count as
     ignored, for ``account.last_login``: a field with that name, such as ``lastLogin``, and a time, a UUID or a long
@@ -62,6 +63,7 @@ class Mask:
         self._own_clocks = set(self._fields_with_own_clock(effects))
 
     def over(self, run: PlayedRun) -> PlayedRun:
+        """The run with all ignored values hidden."""
         if not self._ignored:
             return run
         effects = {
@@ -82,7 +84,10 @@ class Mask:
         return _meaning(stamp) in self._values and not is_coincidence
 
     def _fields_with_own_clock(self, effects: Iterable[Effect]) -> Iterator[AnswerField]:
-        """In some run, these show the present second although no ignored column holds it. So they do not copy it."""
+        """The fields of answers that take their time from a clock, and not from an ignored column.
+
+        In some run, these show the present second although no ignored column holds it. So they do not copy it.
+        """
         for effect in effects:
             for where, value in effect.answer.fields():
                 for moment in filter(_is_whole_second, stamps_in(value)):
@@ -90,7 +95,7 @@ class Mask:
                         yield where
 
     def _merged(self, answer: Answer) -> Answer:
-        """One piece in place of all pieces of an ignored field, so that null is like any text."""
+        """The answer with one piece in place of all pieces of an ignored field, so that null is like any text."""
         if answer.form is not AnswerForm.VALUE:
             return answer
         pieces: dict[AnswerField, Value] = {}
@@ -105,7 +110,7 @@ class Mask:
 
 
 def _spelling(name: str) -> str:
-    """The same for ``last_login``, ``lastLogin`` and ``last-login``."""
+    """The name in a form that is the same for ``last_login``, ``lastLogin`` and ``last-login``."""
     return name.replace("_", "").replace("-", "").lower()
 
 

@@ -31,9 +31,11 @@ def noise_in(runs: Iterable[PlayedRun]) -> set[Discard]:
 
 
 def without_noise(noise: Collection[Discard], run: PlayedRun) -> PlayedRun:
+    if not noise:
+        return run
     sources = {(discard.transaction, discard.field) for discard in noise}
     cells: set[tuple[Field, Value]] = set()
-    for transaction, effect in run.effects.items() if noise else ():
+    for transaction, effect in run.effects.items():
         for where, value in effect.fields():
             if value is not None and (transaction, where) in sources:
                 cells.add((where, value))
@@ -83,13 +85,14 @@ def _only_in_some(cells: Iterable[set[tuple[Field, Value]]]) -> set[tuple[Field,
 
 
 def _free_fields(effect: Effect) -> Iterator[tuple[Field, Value]]:
+    """The values of the answer, and those of new rows that Postgres compares with no other row."""
     yield from effect.answer.fields()
     for row in effect.added:
         yield from ((column, value) for column, value in row.fields() if not row.table.is_constrained(column.name))
 
 
 def _are_long(values: Collection[Value]) -> bool:
-    """Whether they differ as hashes do. UUIDs that recur were chosen from some rows."""
+    """Whether the values differ as hashes do. UUIDs that recur were chosen from some rows."""
     if any(value is None or stamps_in(value) for value in values):
         return False
     texts = [text_in(value) for value in values if not isinstance(only_symbol(value), RandomText)]

@@ -39,7 +39,10 @@ class Cell(NamedTuple):
 
 
 def normalized(runs: Runs, labels: Sequence[str]) -> tuple[Runs, set[Discard]]:
-    """``labels``: those of the transactions. Stamps come first, because the text around them may be stable."""
+    """The runs with symbols in place of their new UUIDs, times and tokens, and all that this discards.
+
+    ``labels``: those of the transactions. Stamps come first, because the text around them may be stable.
+    """
     normalizer = _Normalizer(runs, labels)
     return normalizer.without_tokens(normalizer.without_stamps(runs)), normalizer.discards
 
@@ -132,12 +135,16 @@ def _common_beginning(values: Sequence[str]) -> int:
 
 
 def _cells(run: PlayedRun, stable: Collection[Value] = ()) -> Iterator[Cell]:
-    """In the order of the commits. The ``stable`` values sort a table's rows, however they were written."""
+    """The values of a run's rows and answers that are not null, in the order of the commits.
+
+    The ``stable`` values sort a table's rows, however they were written.
+    """
     tables: dict[tuple[int, Table], list[TableRow]] = defaultdict(list)
     for row, transaction in run.rows().items():
         tables[transaction, row.table].append(row)
-    for rows in tables.values() if stable else ():
-        rows.sort(key=lambda row: [repr(value) if value in stable else "" for value in row.values])
+    if stable:
+        for rows in tables.values():
+            rows.sort(key=lambda row: [repr(value) if value in stable else "" for value in row.values])
     for transaction, effect in run.effects.items():
         own = chain.from_iterable(rows for (writer, _), rows in tables.items() if writer == transaction)
         for where, value in chain[tuple[Field, Value]](*map(TableRow.fields, own), effect.answer.fields()):

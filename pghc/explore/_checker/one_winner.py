@@ -18,7 +18,10 @@ from pghc.explore._model.values import Column
 
 
 def second_winners(run: PlayedRun, equivalent: Sequence[PlayedRun]) -> Iterator[RunAnomaly]:
-    """``equivalent``: the serial runs that end like this run. In each of them, some transaction must have lost."""
+    """Find the tables in which two regions have both won a write that one database grants only once.
+
+    ``equivalent``: the serial runs that end like this run. In each of them, some transaction must have lost.
+    """
     writers: Counter[TableRow] = Counter()
     for effect in run.effects.values():
         writers.update({row.identity for row, _ in net(effect.changes)})
@@ -40,7 +43,9 @@ def has_other_counts(run: PlayedRun, equivalent: Sequence[PlayedRun]) -> bool:
 
 def _lost(run: PlayedRun, serial: PlayedRun, contested: Collection[TableRow]) -> Iterator[Column]:
     """The columns that a transaction has won in its region, and has asked for in vain on one database."""
-    for number, winner in run.effects.items() if contested else ():
+    if not contested:
+        return
+    for number, winner in run.effects.items():
         loser = serial.effects[number]
         has_locked = any(map(sql_text.takes_lock, loser.sql))
         for row, sign in _writes(winner) - _writes(loser):

@@ -31,7 +31,10 @@ class Witness(NamedTuple):
 
 
 class GroupOutcome:
-    """``collisions``: the sequences that cause the finding. ``untested``: transactions that never did their work."""
+    """The findings and all anomalies of one group of transactions, from one start state.
+
+    ``collisions``: the sequences that cause the finding. ``untested``: transactions that never did their work.
+    """
 
     def __init__(self, check: Check, collisions: tuple[str, ...] = (), untested: tuple[str, ...] = ()) -> None:
         self.check, self.trial = check, check.trial
@@ -55,7 +58,7 @@ class GroupOutcome:
         self._witnesses = list(chain.from_iterable(map(self._witnesses_of, self._wrong)))
 
     def witnesses(self, admits: Admits) -> list[Witness]:
-        """At least one for each run that this kind of delivery admits, and that is not safe."""
+        """The witnesses of the runs that this kind of delivery admits. Each run that is not safe has at least one."""
         return [witness for witness in self._witnesses if witness.verdict.occurs(admits)]
 
     def isolated(self, witnesses: Sequence[Witness]) -> list[Witness]:
@@ -94,9 +97,11 @@ class GroupOutcome:
         return anomaly.kind in _BY_READS and anomaly.subject not in tables and self._is_right_otherwise(position)
 
     def _is_right_otherwise(self, position: int) -> bool:
+        """Whether the run is safe apart from the columns that have an anomaly of their own."""
         return self._ignoring(_spoiled_by(self._of_columns)).verdicts[position].finding == "safe"
 
     def _as_last_resort(self, position: int) -> list[RunAnomaly]:
+        """The anomalies for a wrong run that no rule explains."""
         if self._is_right_otherwise(position):
             return [anomaly._replace(variant=Variant.INDIRECT) for anomaly in self._of_columns]
         return [RunAnomaly(AnomalyKind.PAIR, " + ".join(sorted(self.trial.names)))]

@@ -34,7 +34,10 @@ class Footprint(NamedTuple):
 
 
 def footprint(check: Check, schema: Schema) -> Footprint | None:
-    """``check``: that of the transaction beside itself. None if it may be unsafe beside anything at all."""
+    """The tables and sequences that a transaction uses and writes on the start state.
+
+    ``check``: that of the transaction beside itself. None if it may be unsafe beside anything at all.
+    """
     total = [verdict.raw for verdict in check.verdicts if verdict.occurs(lambda schedule: schedule.is_total)]
     if check.by_chance or not total or not all(map(_first_arrives_as_it_ran, total)):
         return None
@@ -84,6 +87,7 @@ def _first_arrives_as_it_ran(run: PlayedRun) -> bool:
 
 
 def _write_one_row(run: PlayedRun, *, by_product: bool) -> bool:
+    """Whether two transactions of the run write the same row, or a product may treat their writes so."""
     for one, other in combinations(run.effects.values(), 2):
         if {row.identity for row, _ in one.changes} & {row.identity for row, _ in other.changes}:
             return True

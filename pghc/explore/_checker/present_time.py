@@ -51,7 +51,7 @@ class _Reading(NamedTuple):
 
 
 class NewTimes:
-    """``old``: the stamps that keep their text."""
+    """Gives symbols to the times that are new in a group's runs. ``old``: the stamps that keep their text."""
 
     def __init__(self, runs: Runs, old: Collection[Stamp], labels: Sequence[str]) -> None:
         self._runs, self._old, self._labels = runs, old, labels
@@ -81,7 +81,10 @@ class NewTimes:
         return symbol
 
     def discards(self) -> set[Discard]:
-        """Each reading narrows the offsets from the present that would explain a field in all runs."""
+        """The fields whose times become symbols, each classified as the present time or as a computed time.
+
+        Each reading narrows the offsets from the present that would explain a field in all runs.
+        """
         offsets: dict[tuple[int, Field, int], range] = {}
         for run in self._runs:
             for transaction, where, moment, source in self._readings(run):
@@ -102,7 +105,10 @@ class NewTimes:
         return discards
 
     def _readings(self, run: PlayedRun) -> Iterator[_Reading]:
-        """A fine time that another transaction has shown is a copy. A coarse one may be equal by coincidence."""
+        """The new times of a run, each with the transaction whose clock gave it. Copies are left out.
+
+        A fine time that another transaction has shown is a copy. A coarse one may be equal by coincidence.
+        """
         firsts: dict[ParsedTime, _Reading] = {}
         for transaction, where, moment in self._moments(run):
             tick = self._ticks[where]
@@ -157,7 +163,7 @@ def is_coarse_present(stamp: Stamp, clock: TransactionTimes) -> bool:
 
 
 def several_write_times(run: PlayedRun) -> bool:
-    """Then it matters which of them runs first."""
+    """Whether several transactions write a time. Then it matters which of them runs first."""
     writers = [effect for effect in run.effects.values() if any(map(_tells_the_time, effect.new_values()))]
     return len(writers) > 1
 
@@ -179,7 +185,10 @@ def has_equal_times(run: PlayedRun) -> bool:
 
 
 def in_days(stamp: Stamp, clock: TransactionTimes) -> Time | None:
-    """A whole minute is a fixed time, and stays. Any other time may come from a clock: only its days from now count."""
+    """The symbol for a time as its whole days from now, or None if the stamp keeps its text.
+
+    A whole minute is a fixed time, and stays. Any other time may come from a clock: only its days from now count.
+    """
     if not isinstance(stamp, ParsedTime) or stamp.at % MINUTE == 0:
         return None
     return Time(None, (stamp.at - clock.now + _TO_DAYS) // _DAY * _DAY)

@@ -79,7 +79,10 @@ class Check:
         return RunVerdict(finding, run, raw, self.serial, self.ignored, doubts, retries_of(raw, self.trial))
 
     def _fault(self, masked: PlayedRun, run: PlayedRun) -> Finding | None:
-        """``masked`` still has its new values. Two that differ may have the same symbol."""
+        """The run's finding if it is provably wrong, or else None.
+
+        ``masked`` still has its new values. Two that differ may have the same symbol.
+        """
         if run.unmatched:
             return None
         if run.blocked:
@@ -96,6 +99,7 @@ class Check:
         return None
 
     def _doubts(self, run: PlayedRun) -> Iterator[RunAnomaly]:
+        """The reasons why a run without a fault is unknown, and not safe."""
         if run.unmatched:
             written = set[str]().union(*(effect.writes for effect in run.effects.values()))
             yield RunAnomaly(AnomalyKind.EMULATION, ", ".join(sorted(written)), related=(run.unmatched,))
@@ -118,7 +122,10 @@ class Check:
                 )
 
     def _reproducible(self, runs: Runs) -> Runs:
-        """Shared numbers vary with the schedule, which does not count as chance."""
+        """The runs in which only chance can make a transaction vary on the same rows.
+
+        Shared numbers vary with the schedule, which does not count as chance.
+        """
         return Runs(runs.passes) if self.trial.shares_numbers else runs
 
 

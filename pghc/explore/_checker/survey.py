@@ -19,7 +19,10 @@ from pghc.explore._model.warning import Caveat, Note, WarningKind
 
 
 class Survey:
-    """``collision``: the check of the first group whose sequences collided. From there on, all groups had ranges."""
+    """The outcomes, warnings and notes of all groups under one replication.
+
+    ``collision``: the check of the first group whose sequences collided. From there on, all groups had ranges.
+    """
 
     def __init__(self, evidence: SearchEvidence, checks: Sequence[Check], collision: Check | None = None) -> None:
         self.evidence, self.checks, self._collision = evidence, checks, collision
@@ -49,7 +52,10 @@ class Survey:
         return Survey(self.evidence, [Check(check.trial, ignored) for check in self.checks], collision)
 
     def _warnings_and_suspicions(self, first_checks: Sequence[Check]) -> tuple[list[Caveat], list[Caveat]]:
-        """A later start state may remove a warning. If it adds one, that is a suspicion, which fails no run."""
+        """The warnings that the first rows raise, and those that only later start states raise.
+
+        A later start state may remove a warning. If it adds one, that is a suspicion, which fails no run.
+        """
         evidence = self.evidence
         on_first_rows = on_all_states = self._warnings(self.behaviours, replace(evidence, numbered=self.numbered))
         if len(first_checks) < len(self.checks):
@@ -62,7 +68,10 @@ class Survey:
         return warnings, suspicions
 
     def _is_unproven(self, names: tuple[str, ...]) -> bool:
-        """Without repeats, the user has asked only about the first rows."""
+        """Whether the exploration is incomplete, or the group has stayed idle on all start states.
+
+        Without repeats, the user has asked only about the first rows.
+        """
         return bool(self.evidence.why_incomplete or (self.evidence.reach.repeats and names in self.idle))
 
     def _warnings(self, behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> list[Caveat]:
@@ -84,7 +93,10 @@ class Survey:
 
     @property
     def _has_single_users(self) -> bool:
-        """``together`` asks about one moment, in which a sequence with a single user does no harm."""
+        """Whether the transactions run ``together``, and no two of them share a sequence.
+
+        ``together`` asks about one moment, in which a sequence with a single user does no harm.
+        """
         return self.evidence.together and not any(check.trial.shared for check in self.checks)
 
     def _is_idle(self, outcomes: Sequence[GroupOutcome]) -> bool:
@@ -99,7 +111,10 @@ class Survey:
         return bool(self.usage[names[0]].meets(self.usage[names[1]])) and not any(effect.changes for effect in effects)
 
     def _outcomes(self) -> Iterator[GroupOutcome]:
-        """The collision comes first, and speaks for all sequences. Its group follows only if ranges leave a finding."""
+        """The outcome of each check.
+
+        The collision comes first, and speaks for all sequences. Its group follows only if ranges leave a finding.
+        """
         untested = {warning.subject for warning in self.warnings if warning.kind is WarningKind.UNTESTED}
 
         def outcome(check: Check, collisions: Iterable[str] = ()) -> GroupOutcome:

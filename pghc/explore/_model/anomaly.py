@@ -15,7 +15,7 @@ Subject = Literal["operation", "operations", "table", "target", "column", "seque
 
 
 def rank(finding: Finding) -> int:
-    """Lower is worse."""
+    """A sort key for findings. Lower is worse."""
     return get_args(Finding).index(finding)
 
 
@@ -24,7 +24,10 @@ def worst(findings: Iterable[Finding]) -> Finding:
 
 
 class NameKind(Enum):
-    """A name for ``[accept]`` is ``LABEL: SUBJECT``. Users keep these names, so a label never changes."""
+    """The base of all kinds of causes, warnings and doubts that a user can accept by name.
+
+    A name for ``[accept]`` is ``LABEL: SUBJECT``. Users keep these names, so a label never changes.
+    """
 
     def __init__(self, label: str, subject: Subject) -> None:
         self.label = label
@@ -35,7 +38,7 @@ class NameKind(Enum):
 
 
 class AnomalyKind(NameKind):
-    """Of an anomaly, and so of a cause. ``docs/explore/report.md`` explains each."""
+    """The kind of an anomaly, and so of a cause. ``docs/explore/report.md`` explains each."""
 
     SEQUENCE = "sequence", "sequence"
     UNLOGGED = "unlogged", "table"
@@ -56,7 +59,7 @@ class AnomalyKind(NameKind):
 
 
 class Variant(Enum):
-    """Anomalies of one kind have the same name, but may need different advice."""
+    """A special case within a kind of anomaly. All variants have the same name, but may need different advice."""
 
     PLAIN = auto()
     TIME = auto()  # the column gets the present time

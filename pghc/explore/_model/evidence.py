@@ -35,6 +35,7 @@ class Runs:
 
     @property
     def serial(self) -> Sequence[PlayedRun]:
+        """The runs of the first serial pass."""
         return self.passes[0] if self.passes else ()
 
     @property
@@ -66,6 +67,7 @@ class PlayedGroup:
 
     @property
     def has_one_client(self) -> bool:
+        """Whether both transactions run with the same CLIENT."""
         return any(transaction.client for transaction in self.transactions)
 
     @property
@@ -87,10 +89,12 @@ class PlayedGroup:
 
     @property
     def is_one_twice(self) -> bool:
+        """Whether the group is one transaction beside itself."""
         return len(self.names) == 2 and self.names[0] == self.names[1]
 
     @property
     def ranged(self) -> tuple[str, ...]:
+        """The shared sequences in which each transaction has a range of its own."""
         return self.shared if self.ranges else ()
 
     @property
@@ -140,7 +144,10 @@ class UnrepeatableWork:
 
 
 class PossibleLimit(NamedTuple):
-    """The repeats of ``writer`` found no end, and ``reader`` looks at their rows. It may count them, up to a limit."""
+    """A limit on a table's rows that may lie beyond the search for start states.
+
+    The repeats of ``writer`` found no end, and ``reader`` looks at their rows. It may count them, up to a limit.
+    """
 
     reader: str
     writer: str
@@ -193,5 +200,5 @@ class SearchEvidence:
 
     @property
     def why_incomplete(self) -> str:
-        """Empty if the exploration has reached its end."""
+        """The reason why the exploration ended early. Empty if it has reached its end."""
         return self.stop or (f"on a later state, {self.reach.error}" if self.reach.is_cut_short else "")

@@ -21,7 +21,10 @@ class AnswerForm(Enum):
 
 
 class AnswerPart(NamedTuple):
-    """``position``: that of a row's statement, and of the row if the query sorts. Else rows come in any order."""
+    """One row, returned value or error in an answer.
+
+    ``position``: that of a row's statement, and of the row if the query sorts. Else rows come in any order.
+    """
 
     fields: tuple[AnswerField, ...]
     values: tuple[Value, ...]
@@ -124,7 +127,7 @@ class Effect:
 
     @property
     def outline(self) -> tuple[bool, list[str]]:
-        """Equal for two runs that have taken the same branch."""
+        """A coarse view of the effect, which is equal for two runs that have taken the same branch."""
         return self.failed, sorted(row.table.name for row, _ in self.changes)
 
     def fields(self) -> Iterator[tuple[Field, Value]]:
@@ -168,7 +171,10 @@ class Loss(NamedTuple):
 
 @dataclass(frozen=True)
 class PlayedRun:
-    """``states``: the region's rows after each step. The run ends early at the ``refusal`` of step ``blocked``."""
+    """The record of one played schedule: each transaction's effect, and each region's states.
+
+    ``states``: the region's rows after each step. The run ends early at the ``refusal`` of step ``blocked``.
+    """
 
     schedule: Schedule
     effects: Mapping[int, Effect]  # in the order of the commits
@@ -184,10 +190,12 @@ class PlayedRun:
         return [UNCHANGED, *(state for step, state in self.states.items() if step.region == region)]
 
     def before(self, step: Step) -> State:
+        """The state of the step's region before the step."""
         return self.history(step.region)[len(self.schedule.before(step))]
 
     @cached_property
     def ends(self) -> list[State]:
+        """The last state of each region."""
         return [self.history(region)[-1] for region in range(len(self.schedule.orders))]
 
     @property

@@ -39,7 +39,10 @@ class Gap(Enum):
 
 
 class Product(NamedTuple):
-    """``version``: the one that the emulation was compared with. ``settings``: what the emulation assumes."""
+    """A replication product with last-writer-wins, as it is emulated.
+
+    ``version``: the one that the emulation was compared with. ``settings``: what the emulation assumes.
+    """
 
     title: str
     version: str

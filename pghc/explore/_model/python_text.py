@@ -39,7 +39,10 @@ def strings(function: object) -> list[str]:
 
 
 def _values(function: object) -> Iterator[Any]:
-    """Looks through a `partial`, a bound method, a callable object, and a decorator that uses `functools.wraps`."""
+    """The constants of a function, and the values of the variables that it takes from outside.
+
+    Looks through a `partial`, a bound method, a callable object, and a decorator that uses `functools.wraps`.
+    """
     if isinstance(function, partial):
         yield from function.args
         yield from function.keywords.values()

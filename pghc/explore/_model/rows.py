@@ -26,7 +26,7 @@ class TableRow(NamedTuple):
 
     @property
     def identity(self) -> TableRow:
-        """Equal for all versions of a row. Without a key, that is the whole row."""
+        """The row with only its key, which is equal for all its versions. Without a key, that is the whole row."""
         key = self.table.key or self.table.columns
         return TableRow(self.table, tuple(value if column in key else None for column, value in self.cells.items()))
 
@@ -77,6 +77,7 @@ FIRST_ROWS = StartState()
 
 
 def net(changes: Iterable[Change]) -> State:
+    """The state that the changes add up to."""
     return frozenset(net_in_order(changes))
 
 

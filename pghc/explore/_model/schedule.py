@@ -15,7 +15,7 @@ Order = tuple[int, ...]
 
 
 class Step(NamedTuple):
-    """The transaction runs in the region if that is its home. Otherwise it arrives there."""
+    """One transaction in one region. It runs there if that is its home, and otherwise it arrives there."""
 
     region: int
     transaction: int
@@ -23,9 +23,10 @@ class Step(NamedTuple):
 
 @dataclass(frozen=True)
 class Schedule:
-    """``homes``: the region in which each transaction runs. ``orders``: the order in which each region sees them.
+    """Says where each transaction runs, and in which order each region sees them.
 
-    ``clock``: the order in which they run, if that matters for concurrent ones.
+    ``homes``: the region of each transaction. ``orders``: the order of each region.
+    ``clock``: the order in which the transactions run, if that matters for concurrent ones.
     """
 
     homes: tuple[int, ...]
@@ -33,6 +34,7 @@ class Schedule:
     clock: Order = ()
 
     def runs(self, step: Step) -> bool:
+        """Whether the step runs its transaction, and is not an arrival."""
         return self.homes[step.transaction] == step.region
 
     def before(self, step: Step) -> Order:
@@ -85,6 +87,7 @@ class Schedule:
 
     @property
     def is_total(self) -> bool:
+        """Whether all regions see the same order."""
         return len(set(self.orders)) == 1
 
     def agrees_on(self, transactions: Collection[int]) -> bool:
@@ -103,7 +106,10 @@ Admits = Callable[[Schedule], bool]
 
 
 def deliveries(ordered: Collection[int]) -> dict[str, Admits]:
-    """For each column of the table, whether it admits a schedule. ``ordered``: the marked transactions."""
+    """The kinds of delivery, each with a test of whether it admits a schedule.
+
+    Each is a column of the report's table. ``ordered``: the marked transactions.
+    """
     return {
         "plain": lambda _: True,
         "causal": lambda schedule: schedule.is_causal,
@@ -113,7 +119,7 @@ def deliveries(ordered: Collection[int]) -> dict[str, Admits]:
 
 
 def serial(order: Order) -> Schedule:
-    """One database runs the transactions one at a time."""
+    """The schedule in which one database runs the transactions one at a time."""
     return Schedule((0,) * len(order), (order,))
 
 

@@ -14,7 +14,10 @@ from pghc.explore._model.values import Column
 
 @dataclass(frozen=True)
 class Table:
-    """``key``: the columns by which replication finds a row. ``parents``: the tables of its foreign keys."""
+    """One of the user's tables, with its columns and constraints.
+
+    ``key``: the columns by which replication finds a row. ``parents``: the tables of its foreign keys.
+    """
 
     name: str
     columns: tuple[str, ...]
@@ -48,7 +51,9 @@ class SequencePosition(NamedTuple):
 
 @dataclass(frozen=True)
 class Schema:
-    """``aliases``: for each table, its schema and name without quotes, and those of which it is a partition.
+    """The user's tables and sequences, and the SQL behind functions, views and triggers.
+
+    ``aliases``: for each table, its schema and name without quotes, and those of which it is a partition.
 
     ``unforced_policies``: for each table or partition whose policies the owner skips, the table that has them.
     ``destinations``: by a write's verb and name, and then by the schema of that name, the tables that it changes.

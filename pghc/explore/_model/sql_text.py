@@ -46,14 +46,14 @@ _BRANCHES = {
 
 
 class WrittenTable(NamedTuple):
-    """``schema``: empty unless the statement names it."""
+    """One write in a statement, with the name that it writes. ``schema``: empty unless the statement names it."""
 
     verb: str
     table: str
     schema: str = ""
 
     def tables(self, definitions: Definitions) -> set[str]:
-        """With its partitions, or all tables that its view uses."""
+        """The written name, with its partitions or all tables that its view uses."""
         return {self.table} | names(definitions.get(self.table, ""), definitions)
 
 
@@ -65,7 +65,10 @@ class _SqlTerm(NamedTuple):
 
 
 class _Word(NamedTuple):
-    """``before``: the term before it. ``around``: the calls and the ORDER BYs that enclose it, the outermost first."""
+    """A word of a statement, with its context.
+
+    ``before``: the term before it. ``around``: the calls and the ORDER BYs that enclose it, the outermost first.
+    """
 
     text: str
     before: str
@@ -130,7 +133,7 @@ def has_phrase(statements: Iterable[str], first: str, second: str) -> bool:
 
 
 def has_name(statement: str, name: str) -> bool:
-    """A table may be called "order" or "group"."""
+    """Whether the statement has this word, other than before BY. A table may be called "order" or "group"."""
     return any(text == name and after != "by" for text, after in pairwise([*_texts(statement), ""]))
 
 
@@ -174,7 +177,7 @@ def deciding(statement: str) -> set[str]:
 
 
 def sets_role(statement: str) -> bool:
-    """For example ``set local role clerk``, or ``select set_config('role', 'clerk', true)``."""
+    """Whether it sets a role, as in ``set local role clerk`` or ``select set_config('role', 'clerk', true)``."""
     code = [token.content for token in tokens(statement) if token.kind is not TokenKind.COMMENT]
     if "role" not in code:
         return False

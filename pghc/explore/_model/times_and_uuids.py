@@ -41,7 +41,10 @@ class Uuid(NamedTuple):
 
 
 class ParsedTime(NamedTuple):
-    """``tick``: the step of its last digit, in microseconds. A time without a zone counts as UTC."""
+    """A time that was found in a text, with its moment and its precision.
+
+    ``tick``: the step of its last digit, in microseconds. A time without a zone counts as UTC.
+    """
 
     text: str
     at: int
@@ -65,7 +68,8 @@ def with_symbols(value: Value, symbol_for: Callable[[Stamp], Symbol | None]) -> 
         return value
     term: list[str | Symbol] = []
     for part in parts_of(value):
-        for piece in pieces_of(part) if isinstance(part, str) else [part]:
+        pieces = pieces_of(part) if isinstance(part, str) else (part,)
+        for piece in pieces:
             term.append(piece if isinstance(piece, str | Symbol) else symbol_for(piece) or piece.text)
     return tuple(term)
 

@@ -11,7 +11,10 @@ from pghc.explore._model.schema import Schema
 
 @dataclass
 class Usage:
-    """``reads``: with the tables in which it looks for a row to write. ``writes``: also if it has found none."""
+    """The tables that a transaction has read and written, over all its runs.
+
+    ``reads``: with the tables in which it looks for a row to write. ``writes``: also if it has found none.
+    """
 
     reads: set[str] = field(default_factory=set)
     writes: set[str] = field(default_factory=set)

@@ -61,7 +61,7 @@ class Fresh(Symbol):
 
 
 class NewUuid(Fresh):
-    """It may stand within a longer text."""
+    """A UUID that is new in every run. It may stand within a longer text."""
 
 
 class RandomText(Fresh):

@@ -10,7 +10,7 @@ from pghc.explore._model.history import Answer
 
 
 class WarningKind(NameKind):
-    """``docs/explore/limits.md`` explains each."""
+    """The kind of a warning. ``docs/explore/limits.md`` explains each."""
 
     UNTESTED = "untested", "operation"
     NO_ROW = "no row", "operation"
@@ -94,5 +94,7 @@ class Caveat(NamedTuple):
 
 
 class Note(NamedTuple):
+    """A remark in the report that fails no run."""
+
     kind: Literal["errors", "midnight", "only", "same values", "same values of a command", "no ranges", "ranges"]
     subjects: tuple[str, ...] = ()

@@ -22,7 +22,10 @@ MOST_DEAD_CONNECTIONS = 20
 
 
 class Probes:
-    """Runs the operations on a new server at once. ``first``: their effects there. Raises `BadInput`."""
+    """Runs each operation alone on a new and on a used server, to reveal caches and timers.
+
+    The constructor runs them on the new server. ``first``: their effects there. Raises `BadInput`.
+    """
 
     def __init__(self, workbench: Workbench, transactions: Sequence[Transaction]) -> None:
         self._workbench = workbench
@@ -44,8 +47,11 @@ class Probes:
             workbench.observations.probes[name] = Probe(new, used[name], used_later[name], new_later[name])
 
     def _first_run(self, operation: Transaction) -> Effect:
+        """Run the operation, and retry a function that fails before it sends any SQL."""
         effect = self._run(operation)
-        for _ in range(MOST_DEAD_CONNECTIONS if callable(operation.operation) else 0):
+        if not callable(operation.operation):
+            return effect
+        for _ in range(MOST_DEAD_CONNECTIONS):
             if effect.sql or not effect.failed:
                 break
             effect = self._run(operation)
@@ -55,5 +61,8 @@ class Probes:
         return {operation.name: self._run(operation) for operation in operations}
 
     def _run(self, operation: Transaction) -> Effect:
-        """With all tables in order, because a row that has moved in the heap would look like a cache."""
+        """Run the operation on the first rows, as client 1.
+
+        All tables are kept in order, because a row that has moved in the heap would look like a cache.
+        """
         return self._workbench.operate(FIRST_ROWS, operation, client=1, all_in_order=True)

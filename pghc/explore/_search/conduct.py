@@ -31,7 +31,10 @@ _WORD = re.compile(r'[^\s,"]+')
 
 
 class Conduct(NamedTuple):
-    """``writes``: each table with its kinds of write. ``contested``: its rows that another transaction changes, too."""
+    """The coarse behaviour of a transaction on one state, without the values that it writes and answers.
+
+    ``writes``: each table with its kinds of write. ``contested``: its rows that another transaction changes, too.
+    """
 
     failed: bool
     has_answer: bool
@@ -55,6 +58,7 @@ class Sample(NamedTuple):
 
     @property
     def can_go_on(self) -> bool:
+        """Whether a walk may continue from the next state."""
         return self.moves_on and not self.is_too_large
 
     def equal_parts(self, other: Sample) -> set[Part]:
@@ -87,7 +91,8 @@ def _values(effect: Effect) -> dict[Place, set[Value]]:
     values: dict[Place, set[Value]] = defaultdict(set)
     for row in effect.added:
         update = effect.updates.get(row.identity)
-        for name in update.columns if update else row.table.columns:
+        written = update.columns if update else row.table.columns
+        for name in written:
             values[Column(row.table.name, name)].add(row.cells[name])
     for where, value in effect.answer.fields():
         values[where.path].add(value)

@@ -26,7 +26,7 @@ Group = tuple[Sequence[Transaction], Sequence[Schedule]]
 
 
 class Search:
-    """It may end at any moment, and still has a `survey`."""
+    """Plays and checks all groups under one replication. It may end at any moment, and still has a `survey`."""
 
     def __init__(
         self,
@@ -106,6 +106,7 @@ class Search:
             self._listener.finds(check.trial, finding)
 
     def _explore(self, player: GroupPlayer) -> Check:
+        """Check one group from the first rows. Skip its schedules if its transactions cannot meet."""
         trial = player.unplayed
         footprints = [self._footprints[name] for name in trial.names if name in self._footprints]
         may_skip = len(footprints) == len(trial.names)
@@ -123,7 +124,7 @@ class Search:
         return check
 
     def _check(self, player: GroupPlayer, played: Callable[[], None], *, may_skip: bool) -> Check:
-        """If the group is unsafe and shares a sequence, try whether ranges help."""
+        """Play and check one group. If it is unsafe and shares a sequence, try whether ranges help."""
         draws = [self._draws.get(name, ()) for name in player.unplayed.names]
         check = player.check(played, with_ranges=self._has_ranges, may_skip=may_skip, draws=draws)
         self._draws.setdefault(check.trial.names[0], check.trial.runs.serial[0].effects[0].draws)
@@ -146,4 +147,5 @@ def unplayed(groups: Sequence[Group], replication: str, ignored: frozenset[Colum
 
 
 def _with_order_for(check: Check, groups: Groups) -> Groups:
+    """The groups, with the check's transactions joined into one unless they are safe."""
     return groups if check.finding(lambda _: True) == "safe" else joined(groups, check.trial.names)

@@ -43,7 +43,10 @@ class GroupPlayer:
     def check(
         self, played: Callable[[], None], *, with_ranges: bool, may_skip: bool, draws: Sequence[Collection[str]] = ()
     ) -> Check:
-        """``played`` is called after each schedule. ``draws``: the sequences that each may use, to save a pass."""
+        """Play the runs that the checker asks for, until it returns the group's check.
+
+        ``played`` is called after each schedule. ``draws``: the sequences that each may use, to save a pass.
+        """
         trial, larger = self._first_pass(with_ranges, draws)
         done = set() if larger else {Need.TABLES_IN_ORDER}
         while isinstance(answer := judged(trial, self._ignored, done, may_skip=may_skip), Need):
@@ -58,7 +61,10 @@ class GroupPlayer:
         return answer
 
     def _first_pass(self, with_ranges: bool, draws: Sequence[Collection[str]]) -> tuple[PlayedGroup, set[str]]:
-        """Also returns the larger tables that it reads. To save time, only this pass has their rows in order."""
+        """Start a trial with one run of each serial order.
+
+        Also returns the larger tables that it reads. To save time, only this pass has their rows in order.
+        """
         ranges_for = partial(sequences.ranges_for, start=self._start, catalog=self._regions.catalog)
         expected = ranges_for(sequences.shared_by(enumerate(draws))) if with_ranges else {}
         runs = self._serial_pass(expected)
@@ -94,13 +100,17 @@ class GroupPlayer:
         return [self._play(serial(order), ranges) for order in permutations(range(len(self.unplayed.names)))]
 
     def _pass_in_order(self, tables: set[str], ranges: Ranges) -> list[PlayedRun]:
+        """Play each serial order, while these tables keep the order of their rows."""
         self._regions.keep_in_order(tables)
         runs = self._serial_pass(ranges)
         self._regions.keep_in_order(tables, is_kept=False)
         return runs
 
     def _watched_pass(self, trial: PlayedGroup, larger: set[str]) -> list[PlayedRun]:
-        """Empty if a transaction does something else while it is watched. For example, COPY then refuses to insert."""
+        """Play each serial order, and record which rows of the written tables each transaction looks at.
+
+        Empty if a transaction does something else while it is watched. For example, COPY then refuses to insert.
+        """
         usual = list(effects_of(trial.runs.serial))
         written = set[str]().union(*(effect.writes for effect in usual))
         with suppress(BadInput), self._regions.watching(trial.transactions, written) as is_watching:
@@ -129,7 +139,7 @@ class GroupPlayer:
         return None
 
     def _most_concurrent(self) -> list[Schedule]:
-        """For each kind of delivery, the schedule with the most pairs that have not seen each other."""
+        """The schedule with the most pairs that have not seen each other, for each kind of delivery."""
         chosen: list[Schedule] = []
         for admits in self.unplayed.deliveries.values():
             schedule = max(filter(admits, self._schedules), key=lambda schedule: schedule.concurrency)

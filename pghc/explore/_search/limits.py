@@ -21,7 +21,10 @@ from pghc.explore._search.sampler import Sampler, Stretch
 def limits_beyond(
     stretches: Iterable[Stretch], transactions: Sequence[Transaction], sampler: Sampler, ignored: Collection[Column]
 ) -> Iterator[PossibleLimit]:
-    """``stretches``: repeats that found no end. Only a transaction that writes can act on a limit."""
+    """Find the transactions that may count the rows of a repeated transaction, up to a limit beyond the search.
+
+    ``stretches``: repeats that found no end. Only a transaction that writes can act on a limit.
+    """
 
     def identities(rows: Iterable[TableRow]) -> set[TableRow]:
         return {row.rewritten(partial(hidden, ignored)).identity for row in rows}

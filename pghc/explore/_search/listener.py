@@ -14,6 +14,8 @@ def _nothing(*_: object) -> None:
 
 
 class Listener(NamedTuple):
+    """The callbacks through which an exploration reports its progress."""
+
     #: With the name of each step.
     begins: Callable[[str], None] = _nothing
     #: With the name of each stage and the number of its parts. ``advances`` follows each part.

@@ -28,7 +28,10 @@ class Stretch(NamedTuple):
 
 
 class Sampler:
-    """Running a transaction raises `TooSlow` or `Crashed`. All dictionaries have a transaction's name as their key."""
+    """Runs single transactions on given states, caches the samples, and records which tables each one uses.
+
+    Running a transaction raises `TooSlow` or `Crashed`. All dictionaries have a transaction's name as their key.
+    """
 
     def __init__(
         self, regions: ReplicatedRegions, transactions: Sequence[Transaction], ignored: Collection[Column]
@@ -71,7 +74,10 @@ class Sampler:
         return self._samples[key]
 
     def watched(self, state: StartState, transaction: Transaction, tables: set[str]) -> Effect | None:
-        """With the rows that it looks at in these tables. None if it does something else while it is watched."""
+        """Run the transaction, and return its effect with the rows that it looks at in these tables.
+
+        None if it does something else while it is watched.
+        """
         usual = self.sample(state, transaction).effect
         try:
             with self._regions.watching([transaction], tables):
@@ -97,6 +103,7 @@ class Sampler:
         return bool(self.usage[transaction.name].tables & tables)
 
     def writers_for(self, user: Transaction) -> list[Transaction]:
+        """The transactions that write a table that ``user`` uses."""
         return [other for other in self._transactions if self.uses(user, self.usage[other.name].writes)]
 
     def is_read_by_others(self, transaction: Transaction) -> bool:
@@ -111,7 +118,10 @@ class Sampler:
                 self.queried[name].add(table)
 
     def _try(self, state: StartState, transaction: Transaction) -> tuple[Effect, StartState]:
-        """If a transaction cannot be judged on this state, the others still can."""
+        """Run the transaction on the state. Record a refusal, and return it as a failure.
+
+        If a transaction cannot be judged on this state, the others still can.
+        """
         try:
             return self._regions.step(state, transaction)
         except (TooSlow, Crashed):

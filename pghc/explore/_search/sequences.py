@@ -26,7 +26,10 @@ def shared_by(draws: Iterable[tuple[int, Collection[str]]]) -> dict[str, list[in
 
 
 def ranges_for(users: Mapping[str, Iterable[int]], start: StartState, catalog: Catalog, first: int = 0) -> Ranges:
-    """The users of a sequence get its ranges from the ``first`` on. Range 0 is where the sequence stands."""
+    """The positions that give each transaction a range of its own in its sequences.
+
+    The users of a sequence get its ranges from the ``first`` on. Range 0 is where the sequence stands.
+    """
     ranges: dict[int, list[SequencePosition]] = {}
     for sequence, numbers in users.items():
         position = start.position_of(sequence, catalog.schema)
@@ -44,7 +47,10 @@ class Numbering:
         self._tried: set[Hashable] = set()
 
     def columns_in(self, trials: Iterable[PlayedGroup]) -> dict[Column, TableRow]:
-        """Each with such a row. Work that has been tried is not run again."""
+        """Find the columns that get a sequence's number, each with such a row.
+
+        Work that has been tried is not run again.
+        """
         found: dict[Column, TableRow] = {}
         for trial in trials:
             for run in trial.runs.serial:

@@ -42,7 +42,10 @@ class Lead(NamedTuple):
 
 
 class _StateWalk(NamedTuple):
-    """``is_one_client``: client 1 takes every step. Otherwise each step has a new client."""
+    """A transaction to repeat, and the state at which its repeats begin.
+
+    ``is_one_client``: client 1 takes every step. Otherwise each step has a new client.
+    """
 
     start: StartState
     walker: Transaction
@@ -50,7 +53,10 @@ class _StateWalk(NamedTuple):
 
 
 class _Crossing(NamedTuple):
-    """In a mix, the walker behaves otherwise at ``end`` than at the walk's start. ``changed``: as in `Threshold`."""
+    """A part of a mix in which some step has changed how the walker behaves.
+
+    In a mix, the walker behaves otherwise at ``end`` than at the walk's start. ``changed``: as in `Threshold`.
+    """
 
     walk: _StateWalk
     end: StartState
@@ -85,7 +91,7 @@ class StartStateSearch:
         return sorted(leads, key=lambda lead: any(member.name in self._sampler.refusals for member in lead.pair))
 
     def run(self, listener: Listener) -> None:
-        """Raises `TooSlow`, `Crashed`."""
+        """Search for start states, and fill `leads` and ``reach``. Raises `TooSlow`, `Crashed`."""
         parts = {
             "mixing the operations": self._mix,
             "searching on from the states that were found": self._search_on,
@@ -106,6 +112,7 @@ class StartStateSearch:
         self.reach.error = next(iter(self._sampler.refusals.values()), "")
 
     def _search_on(self) -> None:
+        """Work through the queued walks, and then the crossings, each within the budget."""
         most_steps = self._sampler.steps + self._budget
         while (waiting := self._walks or self._rivals) and self._sampler.steps < most_steps:
             self._walk(waiting.popleft())
@@ -114,12 +121,16 @@ class StartStateSearch:
             self._add_crossing(*self._crossings.popleft())
 
     def _look_beyond(self) -> None:
-        """If a transaction was never repeated, its one step has found no end either."""
+        """Record the limits that may lie beyond the walks that found no end.
+
+        If a transaction was never repeated, its one step has found no end either.
+        """
         single = [step for step in self._sampler.first_steps.values() if step.name not in self._walked]
         limits = limits_beyond([*self._open, *single], self._transactions, self._sampler, self._ignored)
         self.reach.limits = list(dict.fromkeys(limits))
 
     def _survey_first_rows(self) -> None:
+        """Learn each transaction's noise and whether its client matters, and add the leads with one client."""
         firsts = self._sampler.begin()
         picking_rows = set()
         for transaction, first in zip(self._transactions, firsts, strict=True):
@@ -136,7 +147,7 @@ class StartStateSearch:
         self._add_pairs_of_one_client(picking_rows)
 
     def _add_pairs_of_one_client(self, picking_rows: set[str]) -> None:
-        """One user's requests reach two regions. A request that is sent again comes first."""
+        """Add leads in which one user's requests reach two regions. A request that is sent again comes first."""
         twice = [(transaction, transaction) for transaction in self._transactions]
         for one, other in [*twice, *combinations(self._transactions, 2)]:
             names, mine, theirs = {one.name, other.name}, self._usage[one.name], self._usage[other.name]
@@ -146,6 +157,7 @@ class StartStateSearch:
                 self._lead(self._meetings, _StateWalk(FIRST_ROWS, one, is_one_client=True), other)
 
     def _walk(self, walk: _StateWalk) -> None:
+        """Repeat the walker, and follow up each step at which it or a user of its tables behaves otherwise."""
         walker, own = walk.walker, self._usage[walk.walker.name]
         others = [other for other in self._transactions if other is not walker]
         watchers = [other for other in others if self._sampler.uses(other, own.writes)]
@@ -206,7 +218,10 @@ class StartStateSearch:
                 self._add_rivals(just_before, other)
 
     def _mix(self) -> None:
-        """A step may need several others before it, and one more may block or undo them. So each also sits out."""
+        """Run all transactions in turns, to reach states that no single walk reaches.
+
+        A step may need several others before it, and one more may block or undo them. So each also sits out.
+        """
         count = len(self._transactions)
         rounds = ceil(self.reach.repeats / count)
         most_steps = self._sampler.steps + self._budget
@@ -235,7 +250,10 @@ class StartStateSearch:
             self._compare_turns([_StateWalk(start, transaction) for start in turns[transaction.name]])
 
     def _compare_turns(self, turns: Sequence[_StateWalk]) -> None:
-        """The first is on the first rows. Less than a round lies between it and the next, so a counter may rest."""
+        """Follow up the thresholds that one transaction has between its turns in a mix.
+
+        The first is on the first rows. Less than a round lies between it and the next, so a counter may rest.
+        """
         name = turns[0].walker.name
         series = Series(lambda turn: self._step(turns[turn]), len(turns) - 1, self._noise[name])
         for turn, _, after, changed in series.thresholds(range(1, len(turns)), series.steady_parts(1)):
@@ -247,7 +265,7 @@ class StartStateSearch:
                 self._found(turns[turn])
 
     def _add_crossing(self, walk: _StateWalk, end: StartState, changed: frozenset[Part]) -> None:
-        """Each step between the walk's start and ``end`` that crosses a threshold of the walker must meet it."""
+        """Add a lead for each step between the walk's start and ``end`` that crosses a threshold of the walker."""
         name = walk.walker.name
         states = self._sampler.states_along(walk.start, end.path[len(walk.start.path) :])
         series = Series(lambda step: self._step(walk._replace(start=states[step])), len(states) - 1, self._noise[name])
@@ -257,14 +275,16 @@ class StartStateSearch:
                 self._lead(self._meetings, _StateWalk(states[step - 1], crosser), walk.walker)
 
     def _add_neighbours(self, walk: _StateWalk) -> None:
-        """The pairs of the walker with all that can meet it at the walk's start."""
+        """Add leads for the pairs of the walker with all that can meet it at the walk's start."""
         own, state = self._usage[walk.walker.name], walk.start
-        for other in self._transactions if state.path and self._sampler.writes(state, walk.walker) else ():
+        if not state.path or not self._sampler.writes(state, walk.walker):
+            return
+        for other in self._transactions:
             if own.meets(self._usage[other.name]) and self._sampler.writes(state, other):
                 self._lead(self._neighbours, walk, other)
 
     def _found(self, walk: _StateWalk) -> None:
-        """The walker behaves in a new way at the walk's start."""
+        """Add leads and queue further walks, because the walker behaves in a new way at the walk's start."""
         self._add_neighbours(walk)
         self._reorder(walk)
         self._walks.appendleft(walk)
@@ -310,6 +330,7 @@ class StartStateSearch:
         return self._sampler.sample(walk.start, replace(walk.walker, client=_new_client(walk.start)))
 
     def _is_new(self, *key: Hashable) -> bool:
+        """Remember the key, and return whether it was new."""
         is_new = key not in self._known
         self._known.add(key)
         return is_new

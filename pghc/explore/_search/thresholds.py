@@ -11,7 +11,10 @@ from pghc.explore._search.conduct import Part, Sample
 
 
 class Threshold(NamedTuple):
-    """``step``: the first with the new behaviour. ``changed``: the values that differ, if the conduct is the same."""
+    """A step of a path at which a transaction begins to behave otherwise.
+
+    ``step``: the first with the new behaviour. ``changed``: the values that differ, if the conduct is the same.
+    """
 
     step: int
     before: Sample
@@ -28,7 +31,10 @@ class Series:
     noise: set[Part]
 
     def thresholds(self, stops: Iterable[int], steady: Iterable[Part]) -> Iterator[Threshold]:
-        """Run it at these stops. If its conduct or a ``steady`` part has changed, find the step by bisection."""
+        """Find the steps at which the transaction begins to behave otherwise.
+
+        Run it at these stops. If its conduct or a ``steady`` part has changed, find the step by bisection.
+        """
 
         def differs(step: int) -> bool:
             before, after = self._at(last), self._at(step)
@@ -45,7 +51,7 @@ class Series:
             last = stop
 
     def steady_parts(self, step: int) -> set[Part]:
-        """A part with three different values in a row is a counter. The others are steady."""
+        """The parts at this step that are not counters. A part with three different values in a row is a counter."""
         first, second = self._at(step), self._at(step + 1)
         steady = first.equal_parts(second)
         if changed := first.values.keys() - steady - self.noise:

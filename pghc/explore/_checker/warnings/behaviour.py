@@ -16,7 +16,10 @@ from pghc.explore._model.usage import Usage
 
 @dataclass
 class Behaviour:
-    """``reads`` and ``targets`` are those of the runs in which it has not failed. See `Effect` for the fields."""
+    """All that one transaction has done in the serial runs of its groups.
+
+    ``reads`` and ``targets`` are those of the runs in which it has not failed. See `Effect` for the fields.
+    """
 
     transaction: Transaction
     effects: list[Effect] = field(default_factory=list)
@@ -48,7 +51,7 @@ class Behaviour:
         return min(sorted(found), key=len, default="")
 
     def add(self, check: Check, number: int) -> None:
-        """``number``: the transaction's place in that group."""
+        """Record the transaction's serial runs in one group. ``number``: its place in that group."""
         for run in check.trial.runs.serial:
             effect = run.effects[number]
             self.effects.append(effect)
@@ -74,7 +77,10 @@ class Behaviour:
 
 
 def behaviours_of(transactions: Sequence[Transaction], checks: Sequence[Check]) -> list[Behaviour]:
-    """A transaction beside itself comes first, so that its first effect is one on the start state."""
+    """The behaviour of each transaction that has run.
+
+    A transaction beside itself comes first, so that its first effect is one on the start state.
+    """
     by_name = {transaction.name: Behaviour(transaction) for transaction in transactions}
     for check in sorted(checks, key=lambda check: not check.trial.is_one_twice):
         for number, name in enumerate(check.trial.names):

@@ -51,7 +51,10 @@ def warnings(seen: UnrepeatableWork, ignored: Collection[Column]) -> Iterator[Ca
 
 
 def _read_by_first_requests(seen: UnrepeatableWork) -> frozenset[str]:
-    """What a new server reads in its first request, whichever operation that is, belongs to its start."""
+    """The tables that a new server reads in its first request, whichever operation that is.
+
+    Such a read belongs to the server's start.
+    """
     by_operation = {}
     for operation, requests in seen.requests.items():
         for request in requests:
@@ -61,7 +64,10 @@ def _read_by_first_requests(seen: UnrepeatableWork) -> frozenset[str]:
 
 
 def _is_read_by_all(seen: UnrepeatableWork, table: str) -> bool:
-    """Then no operation seems to rely on a copy. For example, every request looks up its user."""
+    """Whether every request whose reads are known has read the table.
+
+    Then no operation seems to rely on a copy. For example, every request looks up its user.
+    """
     return all(request.scanned is None or table in request.scanned for request in chain(*seen.requests.values()))
 
 
@@ -88,7 +94,10 @@ def _differences(probe: Probe, ignored: Collection[Column]) -> Iterator[tuple[Si
 
 
 def _cells(effect: Effect, ignored: Collection[Column]) -> set[tuple[Field, Value]]:
-    """Without times, which may be rounded to a minute."""
+    """The values of a transaction's rows and answer, without ignored values and times.
+
+    A time may be rounded to a minute.
+    """
     cells = set()
     for where, value in chain(effect.fields(), *map(TableRow.fields, effect.removed)):
         if hidden(ignored, where, value) != IGNORED and not shows_day_or_time(value):

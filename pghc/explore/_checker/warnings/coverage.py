@@ -59,12 +59,15 @@ def _is_safe_with_equal_values(check: Check) -> bool:
 
 
 def _lists_errors(effect: Effect) -> bool:
-    """GraphQL refuses a request so, with the HTTP status 200."""
+    """Whether a successful answer has a list "errors". GraphQL refuses a request so, with the HTTP status 200."""
     return not effect.failed and any(where.path[:2] == ("errors", "0") for where, _ in effect.answer.fields())
 
 
 def _parameters(behaviour: Behaviour) -> Iterator[Caveat]:
-    """sqlc writes ``where id = @id``. Postgres reads that as ``where id = abs(id)``, and does not complain."""
+    """Warn of a placeholder such as ``@id`` in the transaction's SQL.
+
+    sqlc writes ``where id = @id``. Postgres reads that as ``where id = abs(id)``, and does not complain.
+    """
     for statement in behaviour.transaction.statements:
         if found := [name for name in sql_text.parameters(statement.sql) if name.startswith("@")]:
             yield Caveat(WarningKind.PARAMETER, behaviour.name, items=(found[0],), statement=statement.sql)
@@ -72,7 +75,7 @@ def _parameters(behaviour: Behaviour) -> Iterator[Caveat]:
 
 
 def _why_untested(behaviour: Behaviour) -> Sign | None:
-    """None if the transaction has done its work in some order."""
+    """The reason why the transaction counts as untested, or None if it has done its work in some order."""
     transaction, effects = behaviour.transaction, behaviour.effects
     has_answered = any(effect.answer and not effect.failed for effect in effects)
     if all(effect.failed for effect in effects):
@@ -93,7 +96,9 @@ def _why_untested(behaviour: Behaviour) -> Sign | None:
 
 
 def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions) -> dict[str, str]:
-    """For example, "deletes from job" with its statement if there is no job, beside an insert into a log.
+    """The writes that have run but never changed a row, each with its statement.
+
+    For example, "deletes from job" with its statement if there is no job, beside an insert into a log.
 
     Postgres tells which tables were targets, but a cascade has targets, too. So the SQL must also name the write.
     """
@@ -109,7 +114,10 @@ def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions
 
 
 def _unlike_clients(behaviour: Behaviour) -> Iterator[Caveat]:
-    """For example, CLIENT picks the user, and the seed has made only the first. Or each user has a row of their own."""
+    """Warn if an operation does different work for different clients, or never changes the same row for two.
+
+    For example, CLIENT picks the user, and the seed has made only the first. Or each user has a row of their own.
+    """
     if len(behaviour.by_client) < 2:
         return
     first, *others = [_work(client, effect) for client, effect in sorted(behaviour.by_client.items())]
@@ -134,7 +142,10 @@ def _replaced(effect: Effect) -> set[TableRow]:
 
 
 def _skipped_policies(behaviours: Sequence[Behaviour], schema: Schema) -> Iterator[Caveat]:
-    """The SQL runs as the owner of the tables, unless it sets a role. The owner skips a policy that is not forced."""
+    """Warn of each table whose row-level security the runs have skipped.
+
+    The SQL runs as the owner of the tables, unless it sets a role. The owner skips a policy that is not forced.
+    """
     users: dict[str, list[str]] = {}
     for behaviour in behaviours:
         used = (behaviour.reads | behaviour.targets | behaviour.writes) & schema.unforced_policies.keys()

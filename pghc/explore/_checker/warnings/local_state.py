@@ -46,7 +46,10 @@ def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> Itera
 
 
 def _time_keys(behaviours: Sequence[Behaviour], numbered: Collection[Column]) -> Iterator[Caveat]:
-    """For example, the key (sensor, at), if ``at`` is the present millisecond and two runs have the same sensor."""
+    """Warn of each table with a unique key that relies on the present time to tell rows apart.
+
+    For example, the key (sensor, at), if ``at`` is the present millisecond and two runs have the same sensor.
+    """
     columns_by_table: dict[str, tuple[str, ...]] = {}
     for behaviour in behaviours:
         for key, runs in Counter(chain.from_iterable(map(_keys_with_a_time, behaviour.effects))).items():
@@ -78,7 +81,7 @@ def _keys_with_a_time(effect: Effect) -> set[TableRow]:
 
 
 def _sorted_numbers(behaviour: Behaviour, evidence: SearchEvidence) -> dict[Column, str]:
-    """Each column with a statement."""
+    """The columns with a sequence's numbers on whose order the transaction relies, each with such a statement."""
     columns = {}
     for statement in sorted(behaviour.sql):
         for column, row in evidence.numbered.items():
@@ -88,7 +91,10 @@ def _sorted_numbers(behaviour: Behaviour, evidence: SearchEvidence) -> dict[Colu
 
 
 def _relies_on_order(statement: str, row: TableRow, column: str, definitions: sql_text.Definitions) -> bool:
-    """``order by id desc limit 1`` relies on the order of id. In ``order by created_at, id`` it only breaks ties."""
+    """Whether the statement sorts or compares by the column, other than to break ties between times.
+
+    ``order by id desc limit 1`` relies on the order of id. In ``order by created_at, id`` it only breaks ties.
+    """
     context = sql_text.reached([statement], definitions)
     has_one_row = any(key and set(key) <= sql_text.looked_up(statement) for key in row.table.unique)
     if has_one_row or not any(sql_text.has_name(text, sql_text.bare(row.table.name)) for text in context):
