@@ -122,7 +122,7 @@ def held_back(tell: Callable[[str], None]) -> Iterator[Output]:
 
 @contextmanager
 def _logging_to(output: Output) -> Iterator[None]:
-    """A handler keeps the stream that it found when it was made."""
+    """Redirect the console's log handlers, because each keeps the stream that it found when it was made."""
     loggers = [logging.root, *logging.root.manager.loggerDict.values()]
     with ExitStack() as stack:
         for logger in loggers:

@@ -86,7 +86,7 @@ class Result:
 
     @property
     def trace(self) -> pd.DataFrame | None:
-        """Of a red simulation, a row for each call of a server in the run that is shown. Otherwise None."""
+        """A row for each call of a server in the run that a red simulation shows. None for any other result."""
         return self._trace.frame() if self._trace else None
 
     @property
@@ -197,6 +197,7 @@ def _attempt(
 
 
 def _remember(answers: list[object], result: Result) -> None:
+    """Record whether the last check of these answers was red."""
     for answer in answers:
         if result.passed is False:
             _red[id(answer)] = answer
@@ -209,6 +210,7 @@ def _was_red(answer: object) -> bool:
 
 
 def _result_of(examine: Callable[[], str], answers: list[object]) -> Result:
+    """Run ``examine`` with a time limit on each call of an answer, and turn its text or exception into a result."""
     try:
         with stopping_endless(answers):
             return Result(True, examine())

@@ -57,6 +57,7 @@ class _CallTimer:
         self._since = self._processor_since = 0.0
 
     def look(self, _signal: int, innermost: FrameType | None) -> None:
+        """Handle a tick of the timer, and raise `Endless` if the current call has exceeded a limit."""
         if is_debugging():  # a step of the debugger must not lead into this handler, either
             signal.setitimer(signal.ITIMER_REAL, 0)
             return

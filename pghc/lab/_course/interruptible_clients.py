@@ -46,6 +46,7 @@ class Interruption:
     _counted: int = 0
 
     def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+        """Make a call through ``send``, and pause after it or lose it if it is call number ``at``."""
         if self.lose and not changes:
             return send()
         self._counted += 1

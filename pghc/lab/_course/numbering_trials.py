@@ -87,7 +87,7 @@ class Trials:
             self._ask(other, "request-1")
 
     def paused(self) -> None:
-        """A pause after the first call, then after the second, and so on."""
+        """Pause a request after its first call, the next request after its second call, and so on."""
         for at in range(1, MOST_CALLS + 1):
             if not self._interrupted(Interruption(at)):
                 break
@@ -101,7 +101,7 @@ class Trials:
             raise Wrong("Your function changes nothing in ZooKeeper. Real regions do not share Python variables.")
 
     def _interrupted(self, interruption: Interruption) -> bool:
-        """Whether the function made enough calls to be interrupted."""
+        """Run a trial with this interruption. Returns whether the function made enough calls to reach it."""
         victim = self._clients[0]
         request = next(self._ids)
         with self._trial():
@@ -117,6 +117,7 @@ class Trials:
         return interruption.call is not None
 
     def _meanwhile(self, victim: Client, request: str, interruption: Interruption) -> None:
+        """Let other clients make requests while ``victim`` is interrupted."""
         self.interruptions += 1
         what = f"loses the {interruption.lose} of" if interruption.lose else "is paused after"
         self._story.append(f"{victim.region} begins {request} and {what} {interruption.call}.")
@@ -130,6 +131,7 @@ class Trials:
 
     @contextmanager
     def _trial(self) -> Iterator[None]:
+        """Begin a case, demand numbers without a gap at its end, and add its story to any `Wrong`."""
         self._story = []
         new_case(f"trial {next(self._trials)}")
         try:
@@ -153,6 +155,7 @@ class Trials:
         return in_thread(attempts)
 
     def _finish(self, client: Client, request: str, future: Future[object]) -> None:
+        """Wait for a request's number and record it. Raises `Wrong` if the call fails or the number is wrong."""
         asks = f"{client.region} asks for {request}"
         if not ends_within(future, ANSWER_SECONDS):
             self._story.append(f"{asks} and waits.")

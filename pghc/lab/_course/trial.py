@@ -26,7 +26,10 @@ MOST_CALLS = 12
 
 
 class CheckCase:
-    """``description``: for the line of progress. The calls of the ``watched`` clients become steps."""
+    """One case of a check, which calls the reader's function and keeps the steps for a counterexample.
+
+    ``description``: for the line of progress. The calls of the ``watched`` clients become steps.
+    """
 
     def __init__(self, description: str, watched: Iterable[Client] = ()) -> None:
         new_case(description)
@@ -42,7 +45,7 @@ class CheckCase:
         return Wrong(with_steps(what, self.steps))
 
     def call(self, work: Work) -> object:
-        """What the reader's function returns. Raises `Wrong` if it fails or hangs."""
+        """Call the reader's function in a thread, and return its result. Raises `Wrong` if it fails or hangs."""
         return self.result(in_thread(lambda: _with_retries(work)))
 
     def interrupt(self, client: Client, interruption: Interruption, work: Work) -> Future[object]:
@@ -76,6 +79,7 @@ class CheckCase:
             self.note(f"The session in {client.region} expires, and ZooKeeper deletes its ephemeral nodes.")
 
     def result(self, running: Future[object]) -> object:
+        """Wait for the result of the reader's function. Raises `Wrong` if it fails or hangs."""
         if not ends_within(running, ANSWER_SECONDS):
             raise self.wrong(f"Your function did not return within {ANSWER_SECONDS:g} s.")
         error = running.exception()
@@ -93,7 +97,7 @@ def with_steps(failure: str, steps: Iterable[str]) -> str:
 
 
 def interruptions(lose: Loss, most: int = MOST_CALLS) -> Iterator[Interruption]:
-    """One for the first call, one for the second, and so on, until a function has ended without meeting its own."""
+    """Yield an interruption of the first call, of the second, and so on, until a function ends without meeting one."""
     for at in range(1, most + 1):
         interruption = Interruption(at, lose)
         yield interruption

@@ -46,6 +46,8 @@ def _run_in_kazoo(work: Callable[[], T]) -> T:
 
 
 class _MarkingHandler(_Threads):
+    """A kazoo handler that marks its threads as kazoo's own, so that their requests bypass the watcher."""
+
     def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
         return super().spawn(_run_in_kazoo, partial(func, *args, **kwargs))
 

@@ -18,7 +18,7 @@ _INTERFACE = ("role", "term", "voted_for", "alarm", "log", "commit", "snapshot_i
 
 
 def attributes_of(holder: object) -> dict[str, Any]:
-    """Its own attributes, also those in slots. Functions, the disk and the clock are left out."""
+    """An object's own attributes, also those in slots. Functions, the disk and the clock are left out."""
     found = dict(getattr(holder, "__dict__", {}))
     for kind in type(holder).__mro__:
         slots = vars(kind).get("__slots__", ())
@@ -40,6 +40,7 @@ def _is_device(value: object) -> bool:
 
 
 def _plain(value: object, outer: tuple[object, ...]) -> object:
+    """A deep copy of ``value`` as lists, dictionaries and scalars. ``outer``: the objects that contain it."""
     if isinstance(value, str | bytes | Number | Enum | None):
         return value
     if len(outer) > _DEPTH or any(value is each for each in outer) or _is_device(value):

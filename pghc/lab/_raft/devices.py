@@ -14,12 +14,12 @@ _DECODER = json.JSONDecoder()
 
 
 def from_json(text: str) -> Any:
-    """Quicker than `json.loads`, for a text of `to_json`, which has no spaces around it."""
+    """Parse a text of `to_json`. It has no spaces around it, so this can be quicker than `json.loads`."""
     return _DECODER.raw_decode(text)[0]
 
 
 class Clock:
-    """``now()`` is the time in seconds."""
+    """A server's source of time and of random timeouts. ``now()`` is the time in seconds."""
 
     def __init__(self, now: Callable[[], float], seed: str | None = None) -> None:
         self.now = now
@@ -56,7 +56,10 @@ class MemoryDisk:
         return from_json(self.text)
 
     def save(self, value: object) -> None:
-        """A server may save the same value before each message. Comparing it is quicker than making JSON again."""
+        """Store the value as JSON.
+
+        A server may save the same value before each message. Comparing it is quicker than making JSON again.
+        """
         copy, text = self._last
         if value != copy:
             text = to_json(value)

@@ -25,7 +25,10 @@ _LINE_INCHES = 0.15
 
 
 class Sizes(NamedTuple):
-    """Of a box and of a server's row, in inches. ``positions``: how many a panel shows. ``height``: of the figure."""
+    """The width of an entry's box and the height of a server's row in inches, and the limits of a figure.
+
+    ``positions``: how many a panel shows. ``height``: of the figure.
+    """
 
     box: float
     row: float
@@ -39,7 +42,10 @@ COMPACT = Sizes(0.495, 0.38, positions=6, height=16.0)
 
 
 def logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> Plot:
-    """If the moments need more than the height of ``sizes``, only the text alternative has all of them."""
+    """Draw the servers' logs, with a panel for each moment.
+
+    If the moments need more than the height of ``sizes``, only the text alternative has all of them.
+    """
     moments = [moment._replace(label=moment.label or str(number)) for number, moment in enumerate(moments, 1)]
     alt = " ".join(f"{moment.label}. {moment}" for moment in moments)
     width = int(min(max(len(server.log) for moment in moments for server in moment.servers), sizes.positions))

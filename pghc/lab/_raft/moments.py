@@ -9,6 +9,8 @@ from pghc.lab._raft.entries import Log, RaftEntry, show
 
 
 class Shown(NamedTuple):
+    """A server as a figure shows it."""
+
     name: str
     role: str
     term: int
@@ -22,7 +24,7 @@ class Shown(NamedTuple):
 
 
 class Moment(NamedTuple):
-    """Servers are given by their index, and positions count from 1.
+    """One panel of a figure. Servers are given by their index, and positions count from 1.
 
     ``committed``: positions with their entries. ``message``: from which server to which. ``lost``: each server and
     position where a committed entry is missing. ``label``: in place of the moment's number. ``damage``: a sentence

@@ -49,7 +49,7 @@ class ServerState(NamedTuple):
 
 
 class _Attributes(NamedTuple):
-    """As the server has them. The log is a copy."""
+    """A server's raw attributes, before they are interpreted. The log is a copy."""
 
     role: Any = None
     term: Any = None
@@ -178,7 +178,7 @@ def _describe_unreadable(name: str, found: _Attributes) -> str:
 
 
 def _fields_of(item: Any) -> dict[Any, Any]:
-    """Of a dictionary, an object, or a sequence whose only whole number is the term."""
+    """The fields of a log entry, which is a dictionary, an object, or a sequence whose only integer is the term."""
     if isinstance(item, dict):
         return item
     if hasattr(item, "term"):

@@ -39,7 +39,7 @@ class DeliveryCase(NamedTuple):
 
 
 def _answer(stamp: tuple[int, int, int], delivered: tuple[int, int, int], remark: str) -> DeliveryCase:
-    """Bob's write arrives in Carol's region."""
+    """A case in which Bob's write arrives in Carol's region."""
     return DeliveryCase(
         EU, AP, dict(zip(REGIONS, stamp, strict=True)), dict(zip(REGIONS, delivered, strict=True)), remark
     )
@@ -59,7 +59,7 @@ STORIES = [
 
 @checker
 def causal_delivery(lab: Lab, condition: str) -> str:
-    """The SQL ``condition`` is true exactly if the table ``clock`` counts all causes of the arriving row ``new``."""
+    """Check that the SQL ``condition`` is true exactly if ``clock`` counts all causes of the arriving row ``new``."""
     # Without a line break after the condition, as in the lesson's trigger
     function = f"""create function may_deliver(new clock) returns boolean language plpgsql
                    as $lesson$ begin if ({condition}) then return true; end if; return false; end $lesson$"""
@@ -79,7 +79,10 @@ def causal_delivery(lab: Lab, condition: str) -> str:
 
 
 def _possible_cases() -> Iterator[DeliveryCase]:
-    """Links are FIFO, so the receiver has the sender's earlier writes. It also has all of its own."""
+    """Yield systematic cases that can really occur, for each sender and receiver.
+
+    Links are FIFO, so the receiver has the sender's earlier writes. It also has all of its own.
+    """
     for sender, receiver, third in permutations(REGIONS):
         for known, here, (own_known, own) in product(COUNTS, COUNTS, [(0, 0), (0, 2), (2, 2)]):
             sent = 1 + own_known
@@ -95,7 +98,7 @@ def _in_order(counts: dict[str, int]) -> dict[str, int]:
 
 
 def _delivers(connection: Connection, case: DeliveryCase) -> bool:
-    """What the reader's condition says. The stamp of each delivered write names only its own region."""
+    """Whether the reader's condition delivers the write. Each delivered write's stamp names only its own region."""
     fill = """insert into clock
               select key, value::int, case when value <> '0' then jsonb_build_object(key, value::int) end
               from jsonb_each_text(%s)

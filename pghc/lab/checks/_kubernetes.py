@@ -37,7 +37,10 @@ LATE_SECONDS = 6.0
 
 @checker
 def ordered_write(lab: Lab, answer: Write) -> str:
-    """``answer`` waits for entry ``number - 1``. Then it commits its entry and its comment together, in this order."""
+    """Check that ``answer`` waits for entry ``number - 1``, and commits its entry and its comment together.
+
+    It must insert the entry before the comment.
+    """
     one, other = lab.regions[:2]
     first, second, late, last = extend(None, [one, other, other, one])
     with lab.database(f"{CHAIN}; {TABLES}") as db:
@@ -80,6 +83,7 @@ def _write_after(db: Database, answer: Write, entry: Row, late: Row, delay: floa
 
 
 def _call(db: Database, answer: Write, entry: Row) -> Callable[[], object]:
+    """Clear the record of inserts, and return a function that lets the answer write ``entry``."""
     connection = db[entry.node_id]
     connection.execute("delete from inserted")
     return partial(answer, connection, entry.zk_id, entry.node_id, _body(entry))

@@ -38,7 +38,7 @@ OVERTAKING_SECONDS = 2.0
 
 @checker
 def logged_payments(lab: Lab, pay: Pay, restore: Restore) -> str:
-    """After each loss, ``restore`` brings back every payment for which ``pay`` has returned."""
+    """Check that after each loss, ``restore`` brings back every payment for which ``pay`` has returned."""
     with lab.database() as db, clients_of(db) as clients:
         for region in db.regions:
             db[region].execute(PAYMENTS)  # by hand, so that it does not replicate
@@ -65,7 +65,7 @@ def logged_payments(lab: Lab, pay: Pay, restore: Restore) -> str:
 
 
 def _lose_last_payment(lab: Lab, bank: _Bank, payer: str, primary: Client, successor: Client) -> None:
-    """Neither the promoted replica nor its ZooKeeper server has got this payment."""
+    """Make a payment and lose the disk, before the promoted replica or its ZooKeeper server has got that payment."""
     with lab.faults.slow(primary.region, successor.region, LAG_MS):
         bank.pay(payer)
         bank.trial.note(f"The ZooKeeper server of {successor.region} lags.")
@@ -169,6 +169,8 @@ class _Bank:
         self._scenes.append(_Scene(CheckCase(description, clients)))
 
     def _payment(self, client: Client, payer: str) -> Work:
+        """Note a payment as requested, and return the function that attempts it."""
+
         def attempt() -> None:
             with suppress(ConnectionLoss):  # the payer gets no acknowledgement
                 self._pay(client.connection, client.zk, payer)
@@ -180,6 +182,7 @@ class _Bank:
         return attempt
 
     def _examine(self) -> None:
+        """Raise `Wrong` if the table has an unknown payer or lacks an acknowledged one. Then record its past states."""
         rows = self.rows()
         if unknown := sorted({*rows} - self._requested):
             raise self.trial.wrong(f"The table has the payer {unknown[0]!r}, who has never paid.")

@@ -37,7 +37,10 @@ STRING_OR_COMMENT = re.compile(r"('[^']*')|--[^\n]*|/\*.*?\*/", re.DOTALL)
 
 @checker
 def unordered_like(lab: Lab, schema: str, like: str) -> str:
-    """The SQL ``like`` raises the sum of ``tally.likes`` by one, and is safe beside itself with plain replication."""
+    """Check that the SQL ``like`` raises the sum of ``tally.likes`` by one, and needs no order.
+
+    It must be safe beside itself with plain replication.
+    """
     if not isinstance(like, str):
         raise Wrong(f"`LIKE` is {like!r}. Give it SQL as a string.")
     _refuse_values_of_the_server(like)
@@ -50,7 +53,7 @@ def unordered_like(lab: Lab, schema: str, like: str) -> str:
 
 
 def _refuse_values_of_the_server(like: str) -> None:
-    """`explore` cannot judge these values."""
+    """Raise `Wrong` if the SQL relies on a server's name, clock or counters, which `explore` cannot judge."""
     code = STRING_OR_COMMENT.sub(r"\1 ", like)
     if name := NAME_OF_THE_PLACE.search(code):
         raise Wrong(
@@ -85,7 +88,7 @@ def _like_three_times(lab: Lab, schema: str, like: str) -> int:
 
 @checker
 def least_order(schema: str, transactions: Mapping[str, str], ordered: Collection[str]) -> str:
-    """The ``transactions`` are safe if those in ``ordered`` are ordered, and would not be with fewer."""
+    """Check that the ``transactions`` are safe if those in ``ordered`` are ordered, and would not be with fewer."""
     if isinstance(ordered, str) or not isinstance(ordered, Collection):
         raise Wrong(f'`ORDERED` is {ordered!r}. Give it a list of names, such as ["browse", "review"].')
     if unknown := [name for name in ordered if name not in list(transactions)]:
@@ -109,6 +112,7 @@ def least_order(schema: str, transactions: Mapping[str, str], ordered: Collectio
 
 
 def _explored(schema: str, transactions: Mapping[str, str], ordered: Collection[str]) -> Result:
+    """Run `explore`, and raise `Wrong` if it refuses the input or warns."""
     from pghc.explore import explore  # every lesson imports `checks`, and only this one needs explore
 
     try:

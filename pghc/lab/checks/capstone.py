@@ -43,7 +43,7 @@ ENTRIES_SHOWN = 8
 
 @checker
 def independent_writer(lab: Lab, append: Append) -> str:
-    """``append`` keeps one chain with one entry per request, amid pauses and losses and without replication."""
+    """Check that ``append`` keeps one chain with one entry per request, despite pauses, losses and no replication."""
     with lab.database() as db, clients_of(db) as clients:
         db.alter(SKIP_COPIES)
         asked_in: dict[str, set[str]] = {}
@@ -128,6 +128,7 @@ def _has_entry(db: Database, region: str, number: int, asked_in: set[str]) -> No
 
 
 def _all_equal(db: Database, requests: int) -> None:
+    """Raise `Wrong` unless the regions catch up, and the chain has as many entries as there were requests."""
     if not (arrival := db.settle()):
         raise Wrong(f"The regions do not catch up: {arrival}")
     if (entries := len(_entries(db))) != requests:

@@ -26,7 +26,7 @@ _REPLY_TO = {
 
 @checker
 def visible(visible: Callable[[list[Comment]], Iterable[str]]) -> str:
-    """`visible` gives the ids of the comments that may be shown, none before the one that it answers."""
+    """Check that `visible` gives the ids of the comments that may be shown, none before the one that it answers."""
     for size in range(len(_REPLY_TO) + 1):
         for arrived in permutations(_REPLY_TO, size):
             new_case()

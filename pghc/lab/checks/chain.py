@@ -26,7 +26,7 @@ ANSWER_SECONDS = 30.0
 
 @checker
 def append(lab: Lab, answer: Callable[[Connection, str], int]) -> str:
-    """`answer` continues the chain when the regions take turns."""
+    """Check that `answer` continues the chain when the regions take turns."""
     with lab.database(CHAIN) as db:
         append_in_turn(db, lambda region: answer(db[region], region), [*lab.regions, lab.regions[0]])
     return "While the regions take turns, your writer makes a valid chain."
@@ -67,7 +67,7 @@ def _mistake(new: Sequence[Row], expected: Row, previous: str) -> str:
 
 @checker
 def wrong_entries(lab: Lab, query: str) -> str:
-    """The smallest zk_id that ``query`` returns is that of the first wrong entry."""
+    """Check that the smallest zk_id that ``query`` returns is that of the first wrong entry."""
     with lab.database(CHAIN) as db:
         for name, rows, expected, because in _cases():
             found = _first(db[lab.regions[0]], query, rows)
@@ -79,7 +79,7 @@ def wrong_entries(lab: Lab, query: str) -> str:
 
 
 def _cases() -> list[tuple[str, list[Row], int | None, str]]:
-    """For each chain: its description, its rows, its first wrong entry, and the reason."""
+    """The test chains, each with its description, its rows, its first wrong entry, and the reason."""
     valid = list(extend(None, ["us-east", "eu-west", "eu-west", "ap-south", "us-east"]))
     rival = successor(valid[1], "ap-south")
     skipping = Row(4, "ap-south", link(4, "ap-south", valid[1].hash))
@@ -101,6 +101,7 @@ def _with(rows: Sequence[Row], zk_id: int, **changes: str) -> list[Row]:
 
 
 def _first(connection: Connection, query: str, rows: Sequence[Row]) -> object:
+    """The smallest zk_id that the query returns for a table with these rows, or None."""
     with connection.transaction(force_rollback=True):
         connection.execute("set local statement_timeout = '10s'")
         connection.cursor().executemany("insert into chain values (%s, %s, %s)", rows)

@@ -46,7 +46,7 @@ STANDS: list[tuple[Clock, Clock, str, str]] = [
 
 @checker
 def vector_clocks(merge: Callable[[Clock, Clock], Clock], compare: Callable[[Clock, Clock], str]) -> str:
-    """`merge` combines two clocks. `compare` tells which of two writes could have caused the other."""
+    """Check that `merge` combines two clocks, and `compare` tells which of two writes could have caused the other."""
     for one, other, both, because in MERGES:
         _same_merge(merge, dict(one), other, both, because)
         _same_merge(merge, dict(other), one, both, because)
@@ -110,5 +110,5 @@ def _untouched(name: str, given: tuple[Clock, Clock], left: tuple[Clock, Clock])
 
 
 def _counts(clock: object) -> object:
-    """Without the regions that count 0, because a clock may leave them out."""
+    """The clock without the regions that count 0, because a clock may leave them out."""
     return {region: count for region, count in clock.items() if count} if isinstance(clock, Mapping) else clock

@@ -25,7 +25,7 @@ AT_ONCE = 4
 
 @checker
 def take_number(lab: Lab, take: Callable[[KazooClient], int]) -> str:
-    """`take` gives 1, 2, 3, ... from ZooKeeper, also to clients of all regions at once."""
+    """Check that `take` gives 1, 2, 3, ... from ZooKeeper, also to clients of all regions at once."""
     with lab.database() as db:
         clients = {region: db.zookeeper(region) for region in lab.regions}
 
@@ -60,7 +60,7 @@ def take_number(lab: Lab, take: Callable[[KazooClient], int]) -> str:
 
 @checker
 def may_continue(may_go_on: Callable[[list[list[str]], int], list[str] | None]) -> str:
-    """`may_go_on` gives the group that is a majority of all servers, or None."""
+    """Check that `may_go_on` gives the group that is a majority of all servers, or None."""
     cases: list[tuple[list[list[str]], int, list[str] | None, str]] = [
         ([["a", "b", "c"]], 3, ["a", "b", "c"], "all servers are a majority"),
         ([["a"], ["b", "c"]], 3, ["b", "c"], "two of three are a majority"),

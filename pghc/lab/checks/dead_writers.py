@@ -46,7 +46,7 @@ create trigger pause before insert or update or delete on notice for each statem
 
 @checker
 def filling(lab: Lab, fill: Fill) -> str:
-    """``fill`` lets the chain continue, whether the owner of the number is dead, slow or about to commit."""
+    """Check that ``fill`` lets the chain continue, whether the owner of the number is dead, slow or about to commit."""
     with lab.database() as db, ExitStack() as stack:
         primaries = {region: stack.enter_context(shared(db.connect(region))) for region in db.regions}
 
@@ -107,7 +107,7 @@ def _chains(db: Database) -> dict[str, list[Row]]:
 
 @checker
 def fenced_write(lab: Lab, write: Write) -> str:
-    """``write`` refuses a token that is older than the newest one that has written, also in a race."""
+    """Check that ``write`` refuses a token that is older than the newest one that has written, also in a race."""
     region = lab.regions[0]
     with lab.database(f"{NOTICE}; {PAUSES}") as db, shared(db.connect(region)) as connection:
         observer = db[region]
@@ -156,6 +156,7 @@ def _overtaken(observer: Connection, older: Connection, newer: Connection, write
 
 
 def _compare(connection: Connection, story: str, found: object, allowed: bool, body: str) -> None:
+    """Raise `Wrong` unless the write's result matches ``allowed``, and the notice has this ``body``."""
     stored = [text for (text,) in connection.execute("select body from notice")]
     if found is None or bool(found) != allowed or stored != [body]:
         should = f"It should be {'accepted' if allowed else 'refused'}, with {body!r} as the body."
@@ -181,7 +182,10 @@ def _result(running: Future[T], story: str) -> T:
 
 
 def _demand_idle(connections: Iterable[Connection], story: str) -> None:
-    """The locks of an open transaction would block the check's own queries."""
+    """Raise `Wrong` if the reader's function has closed a connection, or left a transaction open.
+
+    The locks of an open transaction would block the check's own queries.
+    """
     for connection in connections:
         if connection.closed and not connection.broken:
             raise Wrong(f"{story} Your function has closed a connection. {KEEP_OPEN}")

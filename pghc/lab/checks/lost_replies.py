@@ -23,7 +23,7 @@ Ending = type[Exception] | None
 
 @checker
 def idempotent_numbers(lab: Lab, take_number: Callable[[KazooClient, str], int]) -> str:
-    """``take_number`` gives n requests the numbers 1 to n, however often and wherever each is retried."""
+    """Check that ``take_number`` gives n requests the numbers 1 to n, however often and wherever each is retried."""
     with lab.database() as db, clients_of(db) as clients:
         trials = Trials(clients, lambda client, request: take_number(client.zk, request), lambda *_: None)
         try:
@@ -41,7 +41,7 @@ def idempotent_numbers(lab: Lab, take_number: Callable[[KazooClient, str], int])
 
 @checker
 def retries(retry: Callable[[Send, int], object]) -> str:
-    """``retry`` uses one request id, stops at the first result, and never calls an unknown outcome a failure."""
+    """Check that ``retry`` keeps its request id, stops at a result, and never calls an unknown outcome a failure."""
     used: set[str] = set()
     for tries in (1, 2, 3):
         for endings in product((None, NotCommitted, MaybeCommitted), repeat=tries):

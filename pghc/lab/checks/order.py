@@ -36,7 +36,7 @@ _INSERT = "insert into chain values (%s, %s, %s)"
 
 @checker
 def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], int]) -> str:
-    """`answer` continues the chain with numbers from ZooKeeper."""
+    """Check that `answer` continues the chain with numbers from ZooKeeper."""
     with lab.database(CHAIN) as db:
         clients = {region: db.zookeeper(region) for region in lab.regions}
         append_in_turn(db, lambda region: answer(db[region], clients[region], region), lab.regions)
@@ -72,7 +72,7 @@ def _without_predecessor(db: Database, region: str, append: Callable[[], int]) -
 
 @checker
 def wait_for(lab: Lab, answer: Wait) -> str:
-    """`answer` returns the hash of exactly that entry as soon as it is there, and else raises `TimeoutError`."""
+    """Check that `answer` returns the hash of exactly that entry as soon as it is there, or raises `TimeoutError`."""
     far = lab.regions[0]
     here = lab.regions[-1]
     chain = list(extend(None, [far, far, far, here]))
@@ -103,6 +103,7 @@ def wait_for(lab: Lab, answer: Wait) -> str:
 
 
 def _present(db: Database, region: str, answer: Wait, number: int, expected: str, there: str) -> None:
+    """Raise `Wrong` unless the answer returns the hash ``expected`` when it has nothing to wait for."""
     new_case("an entry that is there")
     asked = f"With {there}, wait_for(connection, {number}, {TIMEOUT_SECONDS:g})"
     try:
@@ -142,7 +143,7 @@ def _ending(call: Future[str]) -> str:
 
 @checker
 def may_deliver(lab: Lab, condition: str) -> str:
-    """The SQL ``condition`` is true exactly if the entry ``new`` is the first one, or its predecessor is there."""
+    """Check that the SQL ``condition`` is true exactly if the entry ``new`` is first, or its predecessor is there."""
     if condition.rstrip().endswith(";"):
         raise Wrong("Leave out the final semicolon. The trigger puts your condition inside `if (...) then`.")
     function = f"""create function may_deliver(new chain) returns boolean language plpgsql

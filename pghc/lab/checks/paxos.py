@@ -36,13 +36,13 @@ class State(NamedTuple):
 
 @checker
 def paxos_choice(choose: Choose) -> str:
-    """``choose`` keeps agreement and validity, whichever servers each of four leaders reaches."""
+    """Check that ``choose`` keeps agreement and validity, whichever servers each of four leaders reaches."""
     searched = sum(_search(choose, names, wishes) for names in ("abc", "abcde") for wishes in (WISHES, WISHES[::-1]))
     return f"Agreement and validity hold in all {searched:,} states that four leaders reach with three or five servers."
 
 
 def _search(choose: Choose, names: str, wishes: Sequence[str]) -> int:
-    """The number of different states."""
+    """Search all runs with a leader per wish, and return the number of different states. Raises `Wrong`."""
     states = [State(dict.fromkeys(names, (0, None)), None, f"The servers are {', '.join(names)}.")]
     searched = 0
     for epoch in range(1, len(wishes) + 1):

@@ -28,7 +28,7 @@ ENSEMBLES = (("us", "eu", "ap"), ("us", "eu", "ap", "au", "br"), ("us",))
 
 @checker
 def least_latency(least_ms: Callable[[str, str, Sequence[str], Callable[[str, str], float]], float]) -> str:
-    """`least_ms` adds the round trip to the leader and the leader's round trip to its quorum."""
+    """Check that `least_ms` adds the round trip to the leader and the leader's round trip to its quorum."""
     for regions in ENSEMBLES:
         followers = len(regions) // 2  # that the leader waits for
         for leader, region in product(regions, repeat=2):

@@ -27,7 +27,7 @@ EARLY = "0/F"
 
 @checker
 def replica_read(lab: Lab, read: Read) -> str:
-    """`read` uses the first replica that has reached a position, and returns a position that covers its page."""
+    """Check that `read` uses the first replica that has reached a position, and returns one that covers its page."""
     view = lab.view(lab.regions[0])
     primary = view.primary()
     lagging, fresh = [name for name in lab.topology.region(view.region).databases if name != primary][:2]

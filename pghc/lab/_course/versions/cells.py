@@ -16,7 +16,10 @@ _DEFINITION = re.compile(r"^(?:def|class) +(\w+)|^(\w+) *(?::[^=\n]+)?=(?!=)(?! 
 
 
 class DefinitionOrigin(NamedTuple):
-    """It keeps ``value`` alive, so that no other object gets its id. ``cell``: None if the client sends no ids."""
+    """The cell and the text that have defined a value.
+
+    It keeps ``value`` alive, so that no other object gets its id. ``cell``: None if the client sends no ids.
+    """
 
     value: object
     name: str
@@ -35,14 +38,14 @@ _before: list[object] = []
 
 
 def begins(cell: Any) -> None:
-    """IPython calls this before each cell."""
+    """Record the cell's text and the notebook's values. IPython calls this before each cell."""
     _before[:] = current_shell().user_ns.values()
     if cell.cell_id:
         _texts[cell.cell_id] = cell.raw_cell
 
 
 def ends(result: Any) -> None:
-    """IPython calls this after each cell, also one that has failed."""
+    """Record which values the cell has defined. IPython calls this after each cell, also one that has failed."""
     if result is None:  # it was interrupted before it had a result
         return
     text = result.info.raw_cell
@@ -84,7 +87,10 @@ def demand_current(value: object) -> None:
 
 
 def _has_rival(origin: DefinitionOrigin) -> bool:
-    """Without ids of cells, a class is old once another text has made a class of that name which does not extend it."""
+    """Whether another text has since made a class of this name that does not extend this class.
+
+    This recognizes an old class if the client sends no ids of cells.
+    """
     rival = current_shell().user_ns.get(origin.name)
     if origin.cell or not isinstance(origin.value, type) or not isinstance(rival, type) or id(rival) not in _origins:
         return False

@@ -18,7 +18,10 @@ T = TypeVar("T")
 
 
 class Loaded(NamedTuple):
-    """``content``: of the file when we first saw the module. ``is_certain``: Python has imported just that."""
+    """One of the reader's imported modules, with a copy of its file.
+
+    ``content``: of the file when we first saw the module. ``is_certain``: Python has imported just that.
+    """
 
     module: ModuleType
     file: Path
@@ -53,7 +56,10 @@ def remember_imports(_result: object = None) -> None:
 
 
 def follow_changes(_cell: object = None) -> None:
-    """Before a cell, so that its `import` gets the new version. The next check reports a file that is broken."""
+    """Reload the files of the checked folders if one of them has changed.
+
+    This runs before a cell, so that its `import` gets the new version. The next check reports a file that is broken.
+    """
     loaded = _in_folders(_checked_folders)
     if any(map(_has_changed, loaded)):
         with suppress(BadInput):
@@ -103,7 +109,10 @@ def _module_of(part: object) -> ModuleType | None:
 
 
 def _beside(answer: object) -> list[Loaded]:
-    """A file may get a constant from a neighbour, which leaves no trace. So all files of a folder count together."""
+    """The reader's loaded modules in the folders from which ``answer`` has code.
+
+    A file may get a constant from a neighbour, which leaves no trace. So all files of a folder count together.
+    """
     folders = set()
     for part in parts_of(answer):
         if (module := _module_of(part)) and (loaded := _look_up(module.__name__)):
@@ -128,7 +137,10 @@ def _look_up(name: str) -> Loaded | None:
 
 
 def _described(name: str, *, is_new: bool) -> Loaded | None:
-    """``is_new``: the module was imported just now. Otherwise its file may have changed since."""
+    """Note a module's members and read its file. Returns None if the module is not one of the reader's files.
+
+    ``is_new``: the module was imported just now. Otherwise its file may have changed since.
+    """
     module = sys.modules.get(name)
     names = vars(module) if isinstance(module, ModuleType) else {}
     path = str(names.get("__file__"))
@@ -158,7 +170,7 @@ def _has_changed(loaded: Loaded) -> bool:
 
 
 def _reload(loaded: list[Loaded]) -> None:
-    """All modules get their new content, or none does."""
+    """Run the modules' files again. All modules get their new content, or none does."""
     loaded = [each for each in loaded if each.file.exists()]
     changed = [each for each in loaded if _has_changed(each)]
     first = changed if len(loaded) > 1 else []  # an earlier module may have begun to import a later one
@@ -181,7 +193,10 @@ def _reload(loaded: list[Loaded]) -> None:
 
 
 def _run_again(loaded: Loaded) -> None:
-    """`importlib.reload` would keep deleted names, and take old bytecode after a quick edit of the same length."""
+    """Empty a module, and execute its file's current source in it.
+
+    `importlib.reload` would keep deleted names, and take old bytecode after a quick edit of the same length.
+    """
     names = vars(loaded.module)
     for name in list(names):
         is_submodule = f"{loaded.module.__name__}.{name}" in sys.modules

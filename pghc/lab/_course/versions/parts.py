@@ -15,7 +15,7 @@ _OUR_FOLDERS = tuple(f"{folder}/" for folder in _OURS)
 
 
 def is_readers(file: str) -> bool:
-    """False for a file of this package, of a library or of Python."""
+    """Whether the file is the reader's own, and not one of this package, of a library or of Python."""
     return not file.startswith(_OUR_FOLDERS) and "-packages/" not in file
 
 

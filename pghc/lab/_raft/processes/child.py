@@ -32,7 +32,7 @@ class Code(NamedTuple):
 
 
 class ServerJob(NamedTuple):
-    """``folder``: the disks of all three servers."""
+    """The arguments with which a process starts its server. ``folder``: the disks of all three servers."""
 
     name: str
     others: list[str]

@@ -12,7 +12,10 @@ from pghc.lab._raft.answers import is_answer
 
 
 class Client:
-    """It serves one thread. ``send`` takes the kind of a message and its request id to all three servers."""
+    """A client that asks the servers for numbers, for use by one thread.
+
+    ``send`` takes the kind of a message and its request id to all three servers.
+    """
 
     def __init__(self, send: Callable[[str, str], None]) -> None:
         self._send = send
@@ -40,6 +43,7 @@ class Client:
         self._to_lose += 1
 
     def deliver(self, _sender: str, text: str) -> None:
+        """Receive a server's message from the network, and wake the waiting call if the message is an answer."""
         message = json.loads(text)
         if not is_answer(message):
             return

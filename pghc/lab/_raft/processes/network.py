@@ -26,7 +26,10 @@ class Endpoint(NamedTuple):
 
 
 class Network:
-    """``links`` asks the cluster for its links. `carry` and `follow_links` each need a thread, until `close`."""
+    """Carries messages between endpoints, with the delays and cuts of the cluster's links.
+
+    ``links`` asks the cluster for its links. `carry` and `follow_links` each need a thread, until `close`.
+    """
 
     def __init__(self, links: Callable[[], Sequence[LinkStatus]]) -> None:
         self._ask_for_links = links
@@ -44,7 +47,7 @@ class Network:
             self._endpoints[name] = endpoint
 
     def detach(self, name: str) -> None:
-        """Its messages that are in flight are lost, in both directions."""
+        """Disconnect an endpoint. Its messages that are in flight are lost, in both directions."""
         with self._delivering:
             self._endpoints.pop(name, None)
 
@@ -63,6 +66,7 @@ class Network:
                 self._links = links
 
     def carry(self) -> None:
+        """Deliver each message when its delay has passed, until `close`."""
         while not self._closed.is_set():
             seconds = self._in_flight.run(blocking=False)
             self._sent.wait(REFRESH_SECONDS if seconds is None else seconds)

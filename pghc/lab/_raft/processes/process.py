@@ -45,11 +45,11 @@ class ServerProcess:
         in_thread(self._listen)
 
     def ring(self) -> None:
-        """Let its alarm go off now."""
+        """Let the server's alarm go off now."""
         self._channel.send(("alarm",))
 
     def report(self) -> ServerReport:
-        """Its state after all messages that have reached it."""
+        """Ask the server for its state after all messages that have reached it."""
         with self._asking:
             self._channel.send(("report",))
             for _ in polls(PATIENCE_SECONDS, 0):

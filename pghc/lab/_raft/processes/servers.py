@@ -113,6 +113,7 @@ class Servers:
         stack.callback(self._end)
 
     def begin(self, first: str) -> None:
+        """Start the network and the servers, and hold elections until the server in ``first`` leads."""
         self._threads = [in_thread(self._network.carry), in_thread(self._network.follow_links)]
         for region in self.regions:
             self._start(region)

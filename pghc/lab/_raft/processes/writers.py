@@ -26,7 +26,10 @@ APPEND_SECONDS = 150.0
 
 
 class Writers:
-    """``append`` gets a connection of its own, its region and its name. It returns the zk_id of its entry."""
+    """Named writers that each append once in a thread, and whose history is recorded for the checker.
+
+    ``append`` gets a connection of its own, its region and its name. It returns the zk_id of its entry.
+    """
 
     def __init__(self, db: Database, append: Callable[[Connection, str, str], int]) -> None:
         self._db = db

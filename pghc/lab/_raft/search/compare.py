@@ -23,6 +23,7 @@ _NOT_FOUND = "The search finds no lost entry, but"
 
 
 def votes(rules: RaftRules) -> None:
+    """Raise `Wrong` if neither of two servers votes for the other, or if one grants a vote that Raft refuses."""
     pairs = [*_pairs(), *product(_long_logs(), _long_logs())]
     may_vote = cache(rules.may_vote)
     for mine, theirs in pairs:
@@ -40,6 +41,7 @@ def votes(rules: RaftRules) -> None:
 
 
 def messages(rules: RaftRules) -> None:
+    """Raise `Wrong` if a follower handles a leader's message differently than in Raft."""
     for log, before, term_before, entries in dict.fromkeys(_messages()):
         found = rules.receive(log, before, term_before, entries)
         expected = raft.receive(log, before, term_before, entries)
@@ -61,6 +63,7 @@ def messages(rules: RaftRules) -> None:
 
 
 def commits(rules: RaftRules) -> None:
+    """Raise `Wrong` if a leader commits fewer entries than in Raft, or more than is safe."""
     for log, term, copies in dict.fromkeys(_counts()):
         found = rules.committed(log, term, copies)
         arguments = given(log=log, term=term, copies=list(copies))
@@ -114,7 +117,10 @@ def _blank(log: Log) -> Log:
 
 
 def _long_logs() -> list[Log]:
-    """Terms and lengths with several digits. Each call makes new objects for the large terms, so `is` fails."""
+    """Logs whose terms and lengths have several digits.
+
+    Each call makes new objects for the large terms, so `is` fails.
+    """
     terms = [9, 10, *range(99_999, 100_001)]
     return [(RaftEntry(term, BLANK),) * length for length, term in product((1, 9, 10, 1200), terms)]
 

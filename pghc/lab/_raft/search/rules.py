@@ -40,6 +40,7 @@ def may_vote(mine: Log, theirs: Log) -> bool:
 
 
 def receive(log: Log, before: int, term_before: int, entries: Log) -> Log | None:
+    """The follower's log after a leader's message, or None if the follower refuses the entries."""
     if len(log) < before or last_term(log[:before]) != term_before:
         return None
     if log[before : before + len(entries)] == entries:
@@ -48,6 +49,7 @@ def receive(log: Log, before: int, term_before: int, entries: Log) -> Log | None
 
 
 def committed(log: Log, term: int, copies: tuple[int, ...]) -> int:
+    """How many entries a quorum has, if the last of them is of the leader's ``term``. Otherwise 0."""
     count = on_quorum(copies)
     return count if last_term(log[:count]) == term else 0
 

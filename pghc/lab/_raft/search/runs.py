@@ -25,7 +25,10 @@ ENTRIES = 2
 
 
 class SearchedServer(NamedTuple):
-    """``copies``: how many of its entries each server is known to have. Only a leader has them."""
+    """The state of one server in the search.
+
+    ``copies``: how many of its entries each server is known to have. Only a leader has them.
+    """
 
     term: int = 0
     log: Log = ()
@@ -57,7 +60,10 @@ class SearchState(NamedTuple):
 
 @dataclass(frozen=True)
 class Searched:
-    """``run``: the shortest one that loses the committed entry at ``position``. It is empty if there is none."""
+    """The result of a search, with the number of states that it has visited.
+
+    ``run``: the shortest one that loses the committed entry at ``position``. It is empty if there is none.
+    """
 
     states: int
     run: tuple[SearchState, ...] = ()
@@ -182,6 +188,7 @@ def _renamed(servers: Servers) -> Iterator[Servers]:
 
 
 def _run(last: SearchState) -> tuple[SearchState, ...]:
+    """The states that lead to ``last``, from the first step on."""
     run = []
     while last.earlier:
         run.append(last)

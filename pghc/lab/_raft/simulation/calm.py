@@ -14,7 +14,7 @@ FAST_CLOCK = 4
 
 
 def calm(world: World, quorum: str, idle: int) -> None:
-    """Only ``quorum`` runs, without faults. It must answer a new request, and then all earlier ones."""
+    """Run only ``quorum``, without faults. It must answer a new request, and then all earlier ones."""
     if world.has_clients:
         _demand_answers(world, quorum, [world.new_request("request")])
         _demand_answers(world, quorum, world.judge.requests)
@@ -55,7 +55,10 @@ def _demand_leader(world: World, quorum: str) -> None:
 
 
 def _demand_answers(world: World, quorum: str, requests: list[str], *, only_leaders: bool = False) -> None:
-    """Even a request that has a number must be answered, since its client may have lost the first answer."""
+    """Send the requests again each second, and raise `Broken` unless all are answered in time.
+
+    Even a request that has a number must be answered, since its client may have lost the first answer.
+    """
     start = len(world.events)
 
     def unanswered() -> list[str]:
@@ -76,7 +79,10 @@ def _demand_answers(world: World, quorum: str, requests: list[str], *, only_lead
 
 
 def _demand_read(world: World, quorum: str) -> None:
-    """Each attempt has a new request id, as with the client of the real servers."""
+    """Send a read each second, and raise `Broken` unless one is answered in time.
+
+    Each attempt has a new request id, as with the client of the real servers.
+    """
     start = len(world.judge.reads)
     for _ in range(CALM_SECONDS):
         read = world.new_request("read")

@@ -21,7 +21,10 @@ from pghc.lab._raft.state import Layout, ServerState, StateReader
 
 
 class Examiner:
-    """``servers``: each after its last call. ``committed``: by position, the entry and the term of its commit."""
+    """Follows the calls of a run, and says for each whether it does something that Raft forbids.
+
+    ``servers``: each after its last call. ``committed``: by position, the entry and the term of its commit.
+    """
 
     def __init__(self, layout: Layout, names: str) -> None:
         self.servers = {name: Shown(name, "follower", 0, ()) for name in names}
@@ -111,7 +114,10 @@ class Examiner:
         return ""
 
     def _commit(self, call: ServerCall, commit: int, new: Shown) -> str:
-        """A server shows that it takes an entry for committed by its `commit`, or by an answer to a client."""
+        """Record newly committed entries, and describe a commit that comes too early. Otherwise the text is empty.
+
+        A server shows that it takes an entry for committed by its `commit`, or by an answer to a client.
+        """
         count = min(commit, len(new.log))
         requests = [entry.request for entry in new.log]
         for receiver, message in call.sent:

@@ -13,7 +13,7 @@ _CHARACTERS = 400
 
 
 class TraceRow(NamedTuple):
-    """A cell with several parts has a line for each."""
+    """One call of a server as a row of the trace's table. A cell with several parts has a line for each."""
 
     call: str
     server: str
@@ -54,7 +54,7 @@ def _message(message: Message) -> str:
 
 
 def _changes(name: str, old: object, new: object) -> list[str]:
-    """Of a dictionary or a list, only the part that has changed."""
+    """Describe an attribute's change. Of a dictionary or a list, the lines show only the part that has changed."""
     if old is UNSET:
         return [f"{name} = {_value(new)}"]
     if new is UNSET:

@@ -9,7 +9,7 @@ from pghc.lab._raft.simulation.steps import SimulationStep
 
 
 class HardState:
-    """One server misses what a quorum commits. Then the run needs that server."""
+    """Generates a run in which one server misses what a quorum commits, and is then needed."""
 
     def __init__(self, chance: Random, names: str) -> None:
         self._chance = chance

@@ -16,7 +16,10 @@ COMMITS = "committed entries agree"
 
 
 class Invariants(RunRule):
-    """Those of one run. An invariant is left out if the server lacks its attributes: see `unchecked`."""
+    """Checks the Raft paper's invariants during one run.
+
+    An invariant is left out if the server lacks its attributes: see `unchecked`.
+    """
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -35,7 +38,10 @@ class Invariants(RunRule):
             self._look_at_log(name, old, state)
 
     def after_restart(self, name: str, state: ServerState) -> None:
-        """A server may forget what it has learnt since its last message, because no other server relies on that."""
+        """Check a restarted server's log, and compare its term and vote with those at its last message.
+
+        A server may forget what it has learnt since its last message, because no other server relies on that.
+        """
         old = self._states.get(name, ServerState())
         self._states[name] = state
         self._demand_term_and_vote(name, self._sent.get(name, state), state, " in a restart")
@@ -49,7 +55,7 @@ class Invariants(RunRule):
             raise _broken(VOTES, f"{name} has voted for {old.vote} in term {old.term}, and {change}{when}")
 
     def _look_at_log(self, name: str, old: ServerState, new: ServerState) -> None:
-        """Only the entries that are new, or newly committed."""
+        """Check the entries that are new, or newly committed."""
         log, commit = new.log, new.commit
         if not self._layout.is_readable or (log == old.log and commit == old.commit):
             return
@@ -62,7 +68,10 @@ class Invariants(RunRule):
                 self._demand_agreement(name, position, log[position - 1])
 
     def _demand_match(self, name: str, log: Log) -> None:
-        """Each entry is compared with its predecessor, so by induction the logs are equal up to it."""
+        """Raise `Broken` if the log's end differs from an earlier log with the same term at that position.
+
+        Each entry is compared with its predecessor, so by induction the logs are equal up to it.
+        """
         position, term = len(log), log[-1].term
         other, theirs = self._entries.setdefault((position, term), (name, log))
         ours, theirs_end = log[-2:], theirs[-2:]
@@ -80,7 +89,7 @@ class Invariants(RunRule):
 
 
 def unchecked(layout: Layout) -> dict[str, str]:
-    """For each invariant that cannot be checked, what the server lacks."""
+    """The invariants that cannot be checked, each with the attribute that the server lacks."""
     lacks = {}
     if not layout.has_vote:
         lacks[VOTES] = "`voted_for`, with a name or None"

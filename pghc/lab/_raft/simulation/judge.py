@@ -30,14 +30,17 @@ class RunRule:
     """A further demand on the servers of one run. Its methods raise `Broken`."""
 
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
-        """``has_sent``: in this call, the server has sent a message to another server."""
+        """Check a server's state after it has handled a message or an alarm.
+
+        ``has_sent``: in this call, the server has sent a message to another server.
+        """
 
     def after_restart(self, name: str, state: ServerState) -> None:
-        """Also after its first start."""
+        """Check a server's state after a restart, and after its first start."""
 
 
 class Judge:
-    """Its methods raise `Broken`."""
+    """Checks the answers, the leaders and the reader's invariant in one run. Its methods raise `Broken`."""
 
     def __init__(self, invariant: Invariant | None, rules: Sequence[RunRule] = ()) -> None:
         self.rules = rules
@@ -51,11 +54,12 @@ class Judge:
         self._highest_before: dict[str, int] = {}
 
     def asked(self, kind: str, request: str) -> None:
-        """A client sends a "request" or a "read" for the first time."""
+        """Record that a client sends a "request" or a "read" for the first time."""
         (self.reads if kind == "read" else self.requests).append(request)
         self._highest_before[request] = self._highest
 
     def answered(self, message: Mapping[str, Any]) -> None:
+        """Check a server's answer to a client against all earlier answers, and record its number."""
         request, number = message.get("request"), message.get("number")
         if not isinstance(request, str) or request not in self._highest_before or type(number) is not int:
             raise Broken("An answer is malformed", f"{message} needs the client's request and a whole number")

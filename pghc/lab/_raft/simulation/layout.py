@@ -18,7 +18,7 @@ _CATCH_UP_SECONDS = 10
 
 
 def layout_of(server: type) -> Layout:
-    """The layout of this class. The default one, if its servers do not start."""
+    """Find out how this class keeps its log by running three servers. The default layout, if they do not start."""
     world = None
     candidates = []
     try:
@@ -45,7 +45,7 @@ def layout_of(server: type) -> Layout:
 
 
 def _candidates(new_server: object) -> list[Layout]:
-    """A layout for `log`. Without that attribute, one for each list."""
+    """The possible layouts of a server: one for `log`, or without that attribute, one for each list."""
     layout = layout_of_new(new_server)
     if isinstance(getattr(new_server, "log", None), SEQUENCES):
         return [layout]

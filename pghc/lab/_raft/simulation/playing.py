@@ -116,7 +116,7 @@ def shrink(
 
 
 def _needed(steps: list[SimulationStep], fails: Callable[[list[SimulationStep]], bool]) -> list[SimulationStep]:
-    """Leave out long stretches first, and then single steps."""
+    """Drop the steps that the failure does not need, first long stretches and then single steps."""
     length = len(steps)
     for width in (32, 16, 8, 4, 2, 1):
         for start in reversed(range(0, len(steps), width)):

@@ -100,6 +100,7 @@ class _Duel:
             yield from (SimulationStep("deliver", main + follower, -1) for follower in followers)
 
     def _resume(self, deposed: str, voters: list[str]) -> Iterator[SimulationStep]:
+        """A client asks the deposed leader, which then gets its voters' late replies."""
         yield SimulationStep("read" if self._reads else "retry", deposed, -1)
         yield from (SimulationStep("deliver", voter + deposed, -1) for voter in voters)
 
@@ -158,6 +159,8 @@ class _Rematch(_Duel):
 
 
 class _Generator:
+    """Generates a run of random episodes, with a mix of faults that depends on the seed."""
+
     def __init__(self, seed: int, names: str, *, reads: bool) -> None:
         self._chance = chance = Random(seed)  # noqa: S311 (no secret)
         self._names = names
@@ -191,7 +194,7 @@ class _Generator:
         return names
 
     def _orderly_episode(self, main: str, others: list[str]) -> None:
-        """``main`` asks a quorum for votes, takes requests, and copies its log to some servers."""
+        """Add steps in which ``main`` asks a quorum for votes, takes requests, and copies its log to some servers."""
         chance = self._chance
         voters, bystanders = others[: self._quorum - 1], others[self._quorum - 1 :]
         self._add("campaign", main)
@@ -252,7 +255,7 @@ class _Generator:
                 self._add(kind, chance.choice([main, main, main, partner]), pick)
 
     def _read(self, name: str, partners: list[str]) -> None:
-        """A read is in danger while it waits, so old replies, new replies and a request may follow it."""
+        """Add a read. It is in danger while it waits, so old replies, new replies and a request may follow it."""
         self._add("read", name)
         if self._chance.random() < 0.7:
             for partner in partners:

@@ -20,7 +20,9 @@ UNSET = ...
 
 @dataclass
 class ServerCall:
-    """``step`` counts from 1, and is 0 for the first start. ``event``: "start", "restart", "alarm" or "message".
+    """The record of one call of a server, with its cause and its effects.
+
+    ``step`` counts from 1, and is 0 for the first start. ``event``: "start", "restart", "alarm" or "message".
 
     ``changed``: each attribute's old and new value. ``saved``: the last value that went to the disk, if the disk has
     changed. ``is_saved_late``: only after the last message. ``sent``: each receiver and message. ``time``: on the
@@ -43,7 +45,10 @@ class ServerCall:
 
 
 class RecordingWorld(World):
-    """``record`` gets each call with its server, also one that fails. ``finds_changes`` takes most of the time."""
+    """A world that records each call of a server as a `ServerCall`.
+
+    ``record`` gets each call with its server, also one that fails. ``finds_changes`` takes most of the time.
+    """
 
     def __init__(
         self, record: Callable[[ServerCall, Any], None], *arguments: Any, finds_changes: bool = True, **options: Any
@@ -80,6 +85,7 @@ class RecordingWorld(World):
 
     @contextmanager
     def _recorded(self, call: ServerCall, old_disk: str) -> Iterator[None]:
+        """Fill ``call`` with the effects of the block, and pass it to ``record``, even if the block fails."""
         name = call.server
         self._sent = call.sent
         new_case()
@@ -113,5 +119,5 @@ def _changes(old: dict[str, object], new: dict[str, object]) -> dict[str, tuple[
 
 
 def _copy(message: Message) -> Message:
-    """As it is on a link."""
+    """A copy of the message through JSON, as it is on a link."""
     return dict(json.loads(json.dumps(message)))

@@ -7,7 +7,10 @@ LONG_STEPS = ("calm", "serve", "hurry", "lossy")
 
 
 class SimulationStep(NamedTuple):
-    """``names``: its servers, one letter each. ``pick`` chooses among several messages or requests."""
+    """One action of a simulated run, such as a timeout, a delivery or a restart.
+
+    ``names``: its servers, one letter each. ``pick`` chooses among several messages or requests.
+    """
 
     kind: str
     names: str

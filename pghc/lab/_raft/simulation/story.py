@@ -25,7 +25,10 @@ _UNFOLDED = 4
 
 
 class SimulationStory:
-    """`tell` fills ``moments``, ``trace``, and ``last_step`` with the calls of the step that has failed."""
+    """Replays a run to collect the panels of its figure and its trace.
+
+    `tell` fills ``moments``, ``trace``, and ``last_step`` with the calls of the step that has failed.
+    """
 
     def __init__(self, simulation: Simulation, layout: Layout, *, ends_at_damage: bool = False) -> None:
         self.last_step: list[CallAndState] = []
@@ -90,7 +93,7 @@ class SimulationStory:
         self.moments.append(moment)
 
     def _unfold_last_step(self) -> None:
-        """Whole elections may happen in it."""
+        """Replace the last step's moment by moments of its notable calls, because it may contain whole elections."""
         whole = self.moments.pop()
         last_call = self.trace.calls[-1]
         inner = self._inner if str(last_call.step) == whole.label else []

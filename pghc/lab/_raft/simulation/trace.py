@@ -23,7 +23,10 @@ _CELL = 'style="text-align: left; vertical-align: top; white-space: pre-wrap; ov
 
 @dataclass
 class Trace:
-    """``titles``: of the steps. ``damage``: the index of a call, and what it does wrong if that is known."""
+    """The recorded calls of a run, which it can show as a DataFrame, as text or as HTML.
+
+    ``titles``: of the steps. ``damage``: the index of a call, and what it does wrong if that is known.
+    """
 
     calls: list[ServerCall] = field(default_factory=list)
     titles: list[str] = field(default_factory=list)
@@ -45,7 +48,7 @@ class Trace:
         return "\n".join(lines)
 
     def html(self) -> str:
-        """The step with the damage is open."""
+        """The calls as a folded table for each step. The step with the damage is open."""
         head = "".join(f"<th {_CELL}>{heading}</th>" for heading in _HEADINGS)
         steps = ""
         for title, has_damage, rows in self._steps():
@@ -89,7 +92,10 @@ class Trace:
         return rows
 
     def _without_repeats(self, numbers: list[int]) -> list[int]:
-        """Heartbeats and retries differ only in their times, which are floats."""
+        """The numbers of the calls that do not repeat an earlier one of them, apart from changed times.
+
+        Heartbeats and retries differ only in their times, which are floats.
+        """
         first_of_kind: dict[str, int] = {}
         for number in numbers:
             call = self.calls[number]

@@ -27,7 +27,10 @@ Run = tuple[Simulation, list[SimulationStep]]
 
 @dataclass
 class RunPlayer:
-    """``without``: the kinds of steps that no run has. ``current``: the latest run."""
+    """Plays a random run of a server for each seed, and explains one that fails.
+
+    ``without``: the kinds of steps that no run has. ``current``: the latest run.
+    """
 
     seeds: Sequence[int]
     sizes: Sequence[int]
@@ -42,7 +45,10 @@ class RunPlayer:
         rules: Sequence[Callable[[], RunRule]] = (),
         layout: Layout = WITHOUT_LOG,
     ) -> Counter[str]:
-        """Raises `Wrong`. Returns the counts of "leaders", of "answers", and of each kind of step."""
+        """Play all runs, and raise `Wrong` if one fails or if none has a leader.
+
+        Returns the counts of "leaders", of "answers", and of each kind of step.
+        """
         counts: Counter[str] = Counter()
 
         def count(world: World, step: SimulationStep) -> None:
@@ -61,7 +67,10 @@ class RunPlayer:
         return counts
 
     def demand_catch(self, mutant: type, invariant: Invariant | None, *, is_replay: bool) -> str:
-        """``is_replay``: the reader has chosen the only seed."""
+        """Demand that the invariant fails for ``mutant`` in some run. Returns a sentence, or raises `Wrong`.
+
+        ``is_replay``: the reader has chosen the only seed, so a run without any failure is accepted.
+        """
         missed = None
         for simulation, steps in self._runs(mutant, invariant, (), WITHOUT_LOG):
             if broken := simulation.play(steps):
@@ -78,7 +87,7 @@ class RunPlayer:
         raise Wrong(f"{text} That server breaks no other guarantee in these runs either.")
 
     def extent(self) -> str:
-        """Such as "3,000 runs with 3 or 5 servers"."""
+        """The runs and their sizes in words, such as "3,000 runs with 3 or 5 servers"."""
         runs = f"{len(self.seeds):,} runs" if len(self.seeds) > 1 else f"the run of seed {self.seeds[0]}"
         *smaller, largest = map(str, sorted({self._size(seed) for seed in self.seeds}))
         sizes = f"{', '.join(smaller)} or {largest}" if smaller else largest

@@ -23,7 +23,9 @@ _DRINKS = ("tea", "milk", "soup", "cider", "coffee", "juice", "broth", "mate", "
 
 
 class World:
-    """A link is the names of its sender and its receiver, such as "AB".
+    """The reader's servers with a simulated network, disks and clocks.
+
+    A link is the names of its sender and its receiver, such as "AB".
 
     ``events``: the sender, receiver and message of each delivery since `begin_step`. ``calls`` also counts alarms.
     Without ``has_clients``, the servers only have to elect leaders.
@@ -67,7 +69,10 @@ class World:
         self.calls = 0
 
     def restart(self, name: str) -> None:
-        """The crash comes at the worst time, directly after its last message. No other server can tell."""
+        """Replace a server by a new object with its old disk, or start it for the first time.
+
+        The crash comes at the worst time, directly after its last message. No other server can tell.
+        """
         disk = self._disks[name]
         self.lost_a_save = disk.text != self._saved_before_sending[name]
         disk.text = self._saved_before_sending[name]
@@ -78,13 +83,16 @@ class World:
             rule.after_restart(name, state)
 
     def ring(self, name: str) -> None:
-        """Only this server's clock jumps to its alarm, so the clocks drift apart without limit."""
+        """Let a server's timeout expire.
+
+        Only this server's clock jumps to its alarm, so the clocks drift apart without limit.
+        """
         self._times[name] = max(self._times[name], self.servers[name].alarm)
         self.servers[name].on_alarm()
         self._after_call(name)
 
     def campaign(self, name: str) -> None:
-        """Ring until its term is above all others. A leader's alarm rings once."""
+        """Ring a server's alarm until its term is above all others. A leader's alarm rings once."""
         highest = max(state.term for state in self.states.values())
         for _ in range(min(highest - self.states[name].term + 1, _CAMPAIGN_ALARMS)):
             self.ring(name)
@@ -97,6 +105,7 @@ class World:
             self.repeat(link, -1)
 
     def repeat(self, link: str, pick: int) -> None:
+        """Deliver again one of the messages that this link has delivered."""
         if old := self._delivered[link]:
             message = from_json(old[pick % len(old)])
             if self._lost_replies is None:
@@ -128,7 +137,10 @@ class World:
         self._lost_replies = None
 
     def pass_time(self, names: str, seconds: float, fast_clocks: Mapping[str, float] | None = None) -> None:
-        """Alarms ring on time, and messages take no time. ``fast_clocks``: the speeds that are not 1."""
+        """Run the servers ``names`` for so many simulated seconds.
+
+        Alarms ring on time, and messages take no time. ``fast_clocks``: the speeds that are not 1.
+        """
         speeds = {**dict.fromkeys(names, 1.0), **(fast_clocks or {})}
         while seconds > 0:
             waits = {name: max(self.servers[name].alarm - self._times[name], 0) / speeds[name] for name in names}
@@ -193,7 +205,10 @@ class World:
         return state
 
     def _after_call(self, name: str) -> None:
-        """The judge works between calls, where the reader's code cannot catch its verdict."""
+        """Judge a server's new state and its answers, and end a step that has too many calls.
+
+        The judge works between calls, where the reader's code cannot catch its verdict.
+        """
         state = self._read(name)
         for rule in self.judge.rules:
             rule.after_call(name, state, has_sent=self._has_sent)

@@ -37,7 +37,7 @@ FIRST_CALLS_OF_DELIVER = 5
 
 @checker
 def total_order_broadcast(lab: Lab, broadcast: Broadcast, deliver: Deliver) -> str:
-    """``broadcast`` and ``deliver`` keep integrity, validity, agreement and total order under faults."""
+    """Check that ``broadcast`` and ``deliver`` keep integrity, validity, agreement and total order under faults."""
     with lab.database() as db, ExitStack() as stack:
         cases = _BroadcastCases(lab, db, stack, broadcast, deliver)
         cases.no_fault()
@@ -62,7 +62,7 @@ def total_order_broadcast(lab: Lab, broadcast: Broadcast, deliver: Deliver) -> s
 
 
 class _BroadcastCases:
-    """Each public method plays a run, and raises `Wrong`.
+    """The cases of the broadcast check. Each public method plays a run, and raises `Wrong`.
 
     ``home`` and ``rival`` are clients beside ZooKeeper's leader, where calls are quickest. ``near`` and ``far`` are in
     other regions.
@@ -255,6 +255,7 @@ class _BroadcastCases:
         return is_interrupted
 
     def _stops(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
+        """Wait until the call reaches the interruption. False if it has returned before."""
         self._paused_threads.callback(interruption.resumed.set)
         if run.reaches(call, interruption):
             return True

@@ -39,6 +39,8 @@ class RunningCall(NamedTuple):
 
 
 class _Deliverer(NamedTuple):
+    """Identifies one call of ``deliver`` among the lines of a run's story."""
+
     first_line: int
     region: str
 

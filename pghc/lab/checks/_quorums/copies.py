@@ -27,7 +27,10 @@ class _StatementEffect(NamedTuple):
 
 
 class RegisterCopies:
-    """``rows``: by region, the row that its server holds."""
+    """Simulates the register's servers on one Postgres connection.
+
+    ``rows``: by region, the row that its server holds.
+    """
 
     def __init__(self, connection: Connection, regions: Sequence[str]) -> None:
         self.rows: dict[str, Row] = dict.fromkeys(regions, EMPTY)

@@ -26,7 +26,7 @@ HISTORIES = {0: 1, 1: 20, 2: 100, 3: 400, 4: 1000, 5: 1000, 6: 400, 7: 30}
 
 @checker
 def linearizability(answer: Checker) -> str:
-    """``answer`` tells the linearizable histories of a register from the others."""
+    """Check that ``answer`` tells the linearizable histories of a register from the others."""
     call_class = _call_class_of(answer)
     verdicts = [_compare(answer, history, call_class) for history in generated()]
     return f"Your checker is right about {len(verdicts):,} histories, of which {sum(verdicts):,} are linearizable."
@@ -58,7 +58,7 @@ def _compare(answer: Checker, history: list[Call], call_class: Callable[..., Cal
 
 
 def _wrong(text: str, history: list[Call]) -> Wrong:
-    """The history is given as code, so that the reader can paste it into a cell."""
+    """A failure that shows the history as a figure, and as code that the reader can paste into a cell."""
     if not history:
         return Wrong(f"{text}\nhistory = []")
     lines = [text, "history = ["]
@@ -69,7 +69,7 @@ def _wrong(text: str, history: list[Call]) -> Wrong:
 
 
 def generated() -> Iterator[list[Call]]:
-    """Always the same histories. Short ones come first, so that a counterexample is short."""
+    """Yield the same random histories each time. Short ones come first, so that a counterexample is short."""
     chance = Random(17)  # noqa: S311 (no secret)
     for length, count in HISTORIES.items():
         for _ in range(count):
@@ -91,7 +91,7 @@ def random_history(chance: Random, length: int) -> list[Call]:
 
 
 def _right_history(chance: Random, length: int) -> list[Call]:
-    """Call number n takes effect at the time n, unless it is a write that gets lost."""
+    """A linearizable history, in which call n takes effect at the time n, unless it is a write that gets lost."""
     calls = []
     register = None
     for moment in range(length):
@@ -116,7 +116,7 @@ def _with_whole_times(calls: list[Call]) -> list[Call]:
 
 
 def _with_clients(calls: list[Call]) -> list[Call]:
-    """A client makes one call at a time."""
+    """The calls with names of clients, such that each client makes one call at a time."""
     busy_until = dict.fromkeys(CLIENTS, 0.0)
     named = []
     for call in sorted(calls, key=lambda each: each.start):

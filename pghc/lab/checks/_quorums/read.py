@@ -23,7 +23,7 @@ WITH_DELAY = 20
 
 @checker
 def quorum_read(lab: Lab, read: Read) -> str:
-    """``read`` returns in every schedule, and leaves a linearizable history."""
+    """Check that ``read`` returns in every schedule, and leaves a linearizable history."""
     chance = Random(17)  # noqa: S311 (no secret)
     with lab.database() as db:
         servers = RegisterCopies(db[db.regions[0]], REGIONS)

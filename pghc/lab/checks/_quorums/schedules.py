@@ -32,7 +32,9 @@ MOST_STATEMENTS = 12
 
 
 class RegisterStep(NamedTuple):
-    """``servers``: the two answering servers, in the order of their answers. The third server is slow.
+    """One step of a schedule, which begins or continues a write or a read.
+
+    ``servers``: the two answering servers, in the order of their answers. The third server is slow.
 
     write    a write begins: it asks both servers for their timestamps, and ``value`` reaches the first
     arrive   the oldest write that has not ended reaches one more server, the first if possible
@@ -56,7 +58,7 @@ def random_schedule(chance: Random, regions: Sequence[str], length: int) -> list
 
 @dataclass
 class _PendingWrite:
-    """``index``: its place in the history."""
+    """A write that has not yet reached two servers. ``index``: its place in the history."""
 
     row: Row
     index: int
@@ -72,7 +74,9 @@ class _PendingRead:
 
 
 class RegisterRun:
-    """After `play`, ``history`` has the calls, and ``sentences`` tell each step.
+    """Plays one schedule with the reader's read, and judges its history.
+
+    After `play`, ``history`` has the calls, and ``sentences`` tell each step.
 
     ``delay``: the seconds that a statement from another thread takes. A read that does not wait returns meanwhile.
     """
@@ -94,7 +98,10 @@ class RegisterRun:
         self._thread = threading.current_thread()
 
     def play(self) -> str:
-        """Returns the failure in words. It is empty if all reads have returned, and the history is linearizable."""
+        """Play the schedule, and return its failure in words.
+
+        The text is empty if all reads have returned, and the history is linearizable.
+        """
         self._servers.clear()
         try:
             while self._steps:
@@ -166,6 +173,7 @@ class RegisterRun:
         self.history.append(Call(read.client, "read", value, start, next(self._clock)))
 
     def _quorum(self, read: _PendingRead, statement: str, values: Any) -> list[Row | None]:
+        """Send a read's statement to two servers, and return their answers. Other clients may take steps first."""
         if threading.current_thread() is not self._thread and read.returned.wait(self._delay):
             return [None, None]
         if read.statements == MOST_STATEMENTS:
@@ -195,7 +203,10 @@ class RegisterRun:
         return f"{reaches}, which then hold {self._servers.rows[one]} and {self._servers.rows[other]}."
 
     def _read_on_another_computer(self) -> None:
-        """The reader's reads share Python's variables here. Real clients know only what their quorum answers."""
+        """Add a last read to the history, by a new client that asks the two most outdated servers.
+
+        The reader's reads share Python's variables here. Real clients know only what their quorum answers.
+        """
         rows = self._servers.rows
         one, other, _ = sorted(rows, key=lambda server: rows[server][:2])
         value = rows[other][2]

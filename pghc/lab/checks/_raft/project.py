@@ -26,7 +26,7 @@ LONGEST_LOG = 6
 
 
 class Stage(NamedTuple):
-    """``without``: the kinds of steps that its runs lack."""
+    """The settings and the success message of a stage. ``without``: the kinds of steps that its runs lack."""
 
     praise: str
     sizes: Sequence[int] = (3,)
@@ -47,7 +47,7 @@ STAGES = {
 
 
 def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None = None) -> Result:
-    """The class ``server`` passes this stage under the seeds below ``runs``, or under ``seed`` alone.
+    """Check that the class ``server`` passes this stage under the seeds below ``runs``, or under ``seed`` alone.
 
     The stages are "election", "replication", "restarts", "five servers", "reads" and "snapshots". Raises `BadInput`.
     """
@@ -82,7 +82,7 @@ def _demand_attributes(layout: Layout, stage: str) -> None:
 
 
 def _demand_short_logs(server: type, layout: Layout) -> None:
-    """Judged without `commit`, which a server may never raise."""
+    """Raise `Wrong` if a log keeps growing without faults. This ignores `commit`, which a server may never raise."""
     simulation = Simulation(server, "ABC", 0, None, [_ShortLogs], layout=layout)
     steps = [SimulationStep("serve", "ABC")] * (3 * LONGEST_LOG)
     if broken := simulation.play(steps):
@@ -90,6 +90,8 @@ def _demand_short_logs(server: type, layout: Layout) -> None:
 
 
 class _ShortLogs(RunRule):
+    """Demands that no log keeps more than `LONGEST_LOG` entries."""
+
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         if (length := len(state.log) - state.dropped) > LONGEST_LOG:
             why = "although each request was committed before the next one came"
@@ -97,6 +99,8 @@ class _ShortLogs(RunRule):
 
 
 class _Compacting(RunRule):
+    """Demands that no log keeps more than `KEPT_ENTRIES` committed entries."""
+
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
         commit, dropped = state.commit, state.dropped
         if commit - dropped > KEPT_ENTRIES:

@@ -18,7 +18,10 @@ from pghc.lab._raft.search.runs import ENTRIES, NAMES, TERMS, Searched, ask_agai
 
 @dataclass(frozen=True, repr=False)
 class Found(Result):
-    """``leaders``: how many the shortest run has that loses a committed entry, or 0."""
+    """The result of a search for a lost entry, which is green if there is none.
+
+    ``leaders``: how many the shortest run has that loses a committed entry, or 0.
+    """
 
     leaders: int = 0
 
@@ -46,19 +49,19 @@ def raft_search(
 
 @checker
 def raft_vote(may_vote: Answer) -> str:
-    """``may_vote`` loses no committed entry, and any two servers can elect a leader."""
+    """Check that ``may_vote`` loses no committed entry, and any two servers can elect a leader."""
     return _check(readers(may_vote=may_vote), compare.votes, "any two servers can elect a leader")
 
 
 @checker
 def raft_receive(receive: Answer) -> str:
-    """``receive`` loses no committed entry, and accepts all entries that fit."""
+    """Check that ``receive`` loses no committed entry, and accepts all entries that fit."""
     return _check(readers(receive=receive), compare.messages, "a follower accepts exactly the entries that fit")
 
 
 @checker
 def raft_commit(committed: Answer) -> str:
-    """``committed`` loses no committed entry, and two servers are enough to commit."""
+    """Check that ``committed`` loses no committed entry, and two servers are enough to commit."""
     return _check(readers(committed=committed), compare.commits, "two servers are enough to commit")
 
 
@@ -71,6 +74,7 @@ def _check(rules: RaftRules, compare_with_raft: Callable[[RaftRules], None], pro
 
 
 def _searched(rules: RaftRules) -> Found:
+    """Search the short runs under these rules, and draw the shortest one that loses a committed entry."""
     searched = search(remembering(rules))
     if not searched.run:
         covered = f"three servers reach with up to {TERMS} terms and {ENTRIES} entries in a log"

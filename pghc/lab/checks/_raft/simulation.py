@@ -31,7 +31,9 @@ def raft_simulation(
     seed: int | None = None,
     graded: bool = True,
 ) -> Result:
-    """The class ``server`` keeps the guarantees of a sequencer under the seeds below ``runs``, or under ``seed`` alone.
+    """Check that the class ``server`` keeps the guarantees of a sequencer in simulated runs.
+
+    The runs have the seeds below ``runs``, or ``seed`` alone.
 
     ``sizes``: the numbers of servers, which the seeds take in turn. ``reads``: clients also read the last number.
     ``strict``: also check the Raft paper's invariants on `term`, `voted_for`, `log` and `commit` after each call.

@@ -23,7 +23,7 @@ OPPOSITE = {"commit": "abort", "abort": "commit"}
 
 @checker
 def commit_decision(lab: Lab, decide: Decide) -> str:
-    """``decide`` returns the same proposed value to all callers, and keeps it in the transaction's node."""
+    """Check that ``decide`` returns the same proposed value to all callers, and keeps it in the transaction's node."""
     with lab.database() as db, clients_of(db) as clients:
         for proposal in OPPOSITE:
             _Proposals(decide, clients).in_turn(proposal)
@@ -68,6 +68,7 @@ class _Proposals:
         self._examine_node()
 
     def _begin(self, client: Client, proposal: str) -> Callable[[], object]:
+        """Note a proposal, and return the function that makes it."""
         self._trial.note(f"A client in {client.region} proposes {proposal!r} for {self._id}.")
         self._proposed.add(proposal)
         return partial(self._decide, client.zk, self._id, proposal)
@@ -87,7 +88,7 @@ class _Proposals:
         self._decision = answer
 
     def _examine_node(self) -> None:
-        """A process on another computer knows only this node."""
+        """Raise `Wrong` unless the node holds the decision. A process on another computer knows only this node."""
         zk, path = self._clients[1].zk, f"/{self._id}"
         self._trial.note("The check looks at the node.")
         zk.sync(path)

@@ -26,7 +26,7 @@ COVERED, TOO_MUCH = 30, 5 * BALANCE
 
 @checker
 def commit_recovery(lab: Lab, recover: Recover) -> str:
-    """``recover`` ends every transaction in doubt at a participant, in the same way as all other processes do."""
+    """Check that ``recover`` ends every transaction in doubt at a participant, as all other processes end it."""
     with lab.database() as db, ExitStack() as stack:
         payer, payee = db.regions[:2]
         for region in (payer, payee):
@@ -51,7 +51,10 @@ def commit_recovery(lab: Lab, recover: Recover) -> str:
 
 
 class _Cases:
-    """Each public method plays one run, and raises `Wrong`. ``rival`` is a second client in the payee's region."""
+    """The cases of the recovery check.
+
+    Each public method plays one run, and raises `Wrong`. ``rival`` is a second client in the payee's region.
+    """
 
     def __init__(self, db: Database, recover: Recover, payee: Client, payer: Client, rival: Client) -> None:
         self.count = 0
@@ -125,6 +128,7 @@ class _Cases:
             transfer.run(steps)
 
     def _work(self, client: Client) -> Callable[[], object]:
+        """Note that a recovery begins, and return the function that runs it."""
         self._trial.note(f"Your recovery begins for {client.region}.")
         return partial(self._function, client.connection, client.zk)
 

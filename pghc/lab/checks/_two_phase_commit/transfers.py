@@ -30,7 +30,10 @@ def create_accounts(db: Database, region: str) -> None:
 
 
 class Transfer:
-    """``changes``: by region, the amount that its account gains. ``decision``: what the coordinator has learnt."""
+    """A transfer by two-phase commit, whose coordinator runs step by step.
+
+    ``changes``: by region, the amount that its account gains. ``decision``: what the coordinator has learnt.
+    """
 
     def __init__(self, db: Database, trial: CheckCase, changes: Mapping[str, int]) -> None:
         self.id = f"transfer-{uuid4().hex[:6]}"
@@ -74,6 +77,7 @@ class Transfer:
         return int(balance)
 
     def _coordinate(self) -> Iterator[str]:
+        """Take the coordinator's steps, and yield a sentence after each."""
         votes = []
         for region, change in self._changes.items():
             votes.append(self._prepare(region, change))
