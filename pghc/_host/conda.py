@@ -75,6 +75,7 @@ def folder(name: str, specs: Sequence[str], container: Container | None = None) 
 
 
 def _first_folder(name: str, specs: Sequence[str], container: Container | None) -> Path:
+    """The folder for these packages in a cache that has not moved."""
     system = container or (sys.platform, platform.machine())  # machines may share a home
     return _with_digest(directories.cache() / "conda" / name.lower(), " ".join([*system, *sorted(specs)]))
 
@@ -84,6 +85,7 @@ def _with_digest(path: Path, text: str) -> Path:
 
 
 def _has_moved(installed: Path) -> bool:
+    """Whether the folder's packages were installed while the cache had another path."""
     for record in installed.glob("conda-meta/*.json"):
         package = Path(json.loads(record.read_bytes())["extracted_package_dir"])
         return package.parents[1].resolve() != installed.parent.resolve()
@@ -93,7 +95,7 @@ def _has_moved(installed: Path) -> bool:
 def install(
     name: str, specs: Sequence[str], progress: Callable[[str], None], container: Container | None = None
 ) -> Path:
-    """The directory of the programs of ``specs``, such as "postgresql=18". Every user may run them.
+    """Install ``specs``, such as "postgresql=18", once. Returns the directory of the programs, which any user may run.
 
     ``name`` is one word for messages and for the folder. With ``container``, the programs run only there.
     Raises `NotFetched`, or `ClusterError` about the cache.

@@ -41,7 +41,7 @@ CONTAINER_SYSTEM = {"__unix": "0", "__linux": "4.18", "__glibc": "2.41"}
 
 
 class _Reporter(InstallerReporter):
-    """py-rattler calls it from several threads."""
+    """Prints the installation's progress for the parent process. py-rattler calls it from several threads."""
 
     def __init__(self, total_bytes: int) -> None:
         self._total_bytes = total_bytes
@@ -109,6 +109,7 @@ def _is_cached(record: RepoDataRecord, packages: Path) -> bool:
 
 
 def _end_with_input() -> None:
+    """Wait for the end of standard input, then end this process."""
     os.read(sys.stdin.fileno(), 1)
     os._exit(1)
 

@@ -22,7 +22,7 @@ INSTALLED = (f"lib/*-linux-gnu/{LIBRARY}", f"lib64/{LIBRARY}")
 
 
 def find_nss_wrapper(uid: int | None, progress: Progress) -> Path | None:
-    """The library, if user ``uid`` (None: the current one) has no name. Raises `ClusterError`."""
+    """Find or fetch the library, if user ``uid`` (None: the current one) has no name. Raises `ClusterError`."""
     with suppress(KeyError):
         pwd.getpwuid(os.geteuid() if uid is None else uid)
         return None

@@ -72,7 +72,7 @@ class Process:
         return self.popen.returncode
 
     def written(self, longest: int = 20_000) -> str:
-        """The end of its output."""
+        """The last ``longest`` bytes that the process has written to its log."""
         with suppress(OSError), open(self.log, "rb") as file:
             file.seek(max(self.log_begin, file.seek(0, os.SEEK_END) - longest))
             return file.read().decode(errors="replace")
@@ -257,7 +257,7 @@ def sweep(data: Path, patience: float = 10) -> list[int]:
 
 
 def sweeping(data: Path) -> list[str]:
-    """The command that does `sweep`."""
+    """The command line that runs `sweep` in another process."""
     return [sys.executable, "-m", __name__, str(data)]
 
 
@@ -272,7 +272,10 @@ def _works_below(process: psutil.Process, data: Path) -> bool:
 
 
 def _die_with(parent: int) -> Callable[[], None]:
-    """For a child: have the kernel kill it when the parent's main thread ends. A change of user would undo this."""
+    """A ``preexec_fn`` that has the kernel kill the child when the parent's main thread ends.
+
+    A change of user would undo this.
+    """
 
     def arrange() -> None:
         if _libc:

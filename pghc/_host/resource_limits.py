@@ -11,7 +11,10 @@ from pghc.errors import ClusterError
 
 @dataclass(frozen=True)
 class Limit:
-    """``least``: a cluster needs this much. ``wanted``: set if the hard limit allows it; None: unlimited."""
+    """One limit of `ulimit`, with the values that a cluster needs and prefers.
+
+    ``least``: a cluster needs this much. ``wanted``: set if the hard limit allows it; None: unlimited.
+    """
 
     which: int
     option: str

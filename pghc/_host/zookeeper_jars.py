@@ -59,7 +59,7 @@ def find_jars(progress: Progress) -> tuple[Path, ...]:
 
 
 def cached_jars(progress: Progress) -> tuple[Path, ...]:
-    """The jars in the cache. Raises `ClusterError`."""
+    """The jars in the cache, fetched if they are missing. Raises `ClusterError`."""
     try:
         return _find_jars(progress)
     except OSError as error:
@@ -109,7 +109,10 @@ def _from_maven(wanted: Sequence[str]) -> None:
 
 
 def _download(wanted: Sequence[str], directory: Path) -> list[Path]:
-    """In a child process, because every command would otherwise import jgo, which takes half a second."""
+    """Download jars from Maven Central into ``directory``, and return their paths.
+
+    A child process does it, because every command would otherwise import jgo, which takes half a second.
+    """
     variables = environment(*NETWORK, "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE") | environments.python_environment()
     if CERTIFICATES.exists():
         variables.setdefault("REQUESTS_CA_BUNDLE", str(CERTIFICATES))

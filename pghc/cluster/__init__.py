@@ -25,7 +25,7 @@ State = Literal["running", "paused", "stopped", "unreachable", "rebuilding"]
 
 @dataclass(frozen=True)
 class NodeStatus:
-    """One server. *Running* (there is a process) and *accessible* (it answers) are different questions.
+    """The state of one server. *Running* (there is a process) and *accessible* (it answers) are different questions.
 
     ``memory``: bytes, shared pages counted once (PSS). ``detail``: a few words, such as a ZooKeeper server's part.
     ``lack``: why it cannot start by itself; then ``detail`` has the remedy, too. ``pod``, ``machine``: where it runs on
@@ -48,7 +48,7 @@ class NodeStatus:
 
 @dataclass(frozen=True)
 class Status:
-    """The whole cluster. It is true only if `healthy`.
+    """The state of the whole cluster. It is true only if `healthy`.
 
     ``memory``: of all its processes. ``up_seconds``: how long the last `up` took.
     ``durable``: what was acknowledged survives the loss of the machine's power; else only the death of any process.
@@ -81,6 +81,8 @@ class Status:
 
 @runtime_checkable
 class Backend(Protocol):
+    """Starts, stops and finds one cluster."""
+
     name: str
 
     @property
@@ -111,7 +113,7 @@ class CanKill(Protocol):
         """End the server's processes at once (kill -9). Returns when they are gone."""
 
     def start(self, node: str) -> None:
-        """Start it again. Returns when it is accessible."""
+        """Start the server again. Returns when it is accessible."""
 
 
 @runtime_checkable
@@ -120,12 +122,15 @@ class CanPause(Protocol):
         """Suspend the server's processes. Its connections stay open."""
 
     def resume(self, node: str) -> None:
-        """Resume them. Returns when the server is accessible."""
+        """Resume the server's processes. Returns when the server is accessible."""
 
 
 @runtime_checkable
 class CanReplace(Protocol):
-    """Servers lose their data and are replaced. ``name``: a server, or a region with all its servers."""
+    """A backend whose servers can lose their data and be replaced.
+
+    ``name``: a server, or a region with all its servers.
+    """
 
     def lose(self, name: str) -> None:
         """End the servers at once and delete their data."""
@@ -150,7 +155,7 @@ class CanPartition(Protocol):
     def links(self) -> Sequence[LinkStatus]: ...
 
     def heal_links(self) -> None:
-        """All links open, with the topology's delays."""
+        """Open all links, and give them the topology's delays."""
 
 
 def replacing(backend: Backend) -> CanReplace:

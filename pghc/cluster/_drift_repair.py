@@ -53,7 +53,7 @@ def check(views: Sequence[View], changes: Sequence[Changes]) -> None:
 
 
 def remake(views: Sequence[View], changes: Sequence[Changes], position: int) -> None:
-    """Prepare the primaries for the chain that begins at log position ``position``. Raises `PghcError`."""
+    """Recreate the changed objects, for the chain that begins at log position ``position``. Raises `PghcError`."""
     with zookeeper(views[0]) as client:
         sides = {view.region: Side(view, terms.current(client, view, view.region)) for view in views}
     for side, changed in zip(sides.values(), changes, strict=True):

@@ -56,7 +56,7 @@ def describe(connection: psycopg.Connection[Any], condition: str) -> str:
 
 
 def ask(view: View, node: str, condition: str) -> str:
-    """As `describe`, on a connection of its own. Empty if the server does not answer."""
+    """Describe the matching transactions on ``node``, over a new connection. Empty if the server does not answer."""
     conninfo = view.conninfo(node, admin=True) | {"connect_timeout": _QUESTION_SECONDS}
     with suppress(psycopg.Error), open_postgres(conninfo, seconds=_QUESTION_SECONDS) as connection:
         return describe(connection, condition)
@@ -82,7 +82,7 @@ def warn_of_waits(views: Sequence[View]) -> None:
 
 @contextmanager
 def explaining(view: View) -> Iterator[None]:
-    """If a server seems silent in the block because a statement waits for a lock, let the error name its holder."""
+    """Name a lock's holder in the block's error, if a server seems silent because a statement waits for that lock."""
     try:
         yield
     except (Unavailable, Indefinite) as error:

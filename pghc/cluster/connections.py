@@ -28,6 +28,7 @@ OTHER_SCHEMA = (psycopg.errors.UndefinedTable, psycopg.errors.UndefinedColumn, p
 
 @contextmanager
 def zookeeper(view: View, *, session: float | None = None) -> Iterator[Client]:
+    """A ZooKeeper client for the block. Its errors become `Unavailable` or `ClusterError`."""
     client = connect(view, session=session)
     try:
         yield client
@@ -43,7 +44,7 @@ def zookeeper(view: View, *, session: float | None = None) -> Iterator[Client]:
 
 
 class _Named(BoundedConnection):
-    """Marks its errors with its server, because a block may use connections to several."""
+    """A connection that marks its errors with its server, because a block may use connections to several."""
 
     seconds = PATIENCE_SECONDS
     node = ""
@@ -86,6 +87,7 @@ def open_transactions(view: View, node: str) -> str:
 
 
 def value(connection: Connection, query: str, *parameters: Any) -> Any:
+    """The first column of the query's first row; None if there is no row."""
     row = connection.execute(query.encode(), parameters or None).fetchone()
     return row and row[0]
 

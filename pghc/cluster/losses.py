@@ -32,5 +32,5 @@ def remedy(topology: Topology, node: Node, primary: str, lacking: Collection[str
 
 
 def summary(remedies: Iterable[str]) -> str:
-    """A sentence for a whole cluster, from those of its servers."""
+    """One sentence with the remedies of all servers of a cluster."""
     return f"{', '.join(dict.fromkeys(remedies))} brings back what is lost."

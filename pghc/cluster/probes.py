@@ -46,7 +46,10 @@ def probe(node: Node, view: View, seconds: float) -> tuple[bool, str]:
 
 
 def within(seconds: float, question: Coroutine[Any, Any, Answer]) -> Answer:
-    """Run it on another thread, because a notebook's thread already has an event loop. Raises `TimeoutError`."""
+    """Run a coroutine for at most ``seconds``, and return its result. Raises `TimeoutError`.
+
+    It runs on another thread, because a notebook's thread already has an event loop.
+    """
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(asyncio.run, asyncio.wait_for(question, seconds)).result()
 

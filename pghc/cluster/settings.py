@@ -48,7 +48,7 @@ def identifier(name: str) -> str:
 def postgres_conf(
     node: Node, topology: Topology, *, version: int, port: int = 5432, listen: str = "127.0.0.1", durable: bool
 ) -> str:
-    """``postgresql.conf`` of a node for a Postgres of major ``version``."""
+    """The ``postgresql.conf`` of a node for a Postgres of major ``version``."""
     settings = dict(POSTGRES, cluster_name=node.name, listen_addresses=listen, port=port)
     for since, more in POSTGRES_SINCE.items():
         if version >= since:
@@ -66,12 +66,12 @@ def _quoted(value: str | int) -> str:
 
 
 def pg_hba(network: str = "127.0.0.1/32") -> str:
-    """``pg_hba.conf``: every connection needs a password."""
+    """The text of ``pg_hba.conf``, by which every connection needs a password."""
     return f"host all all {network} scram-sha-256\nhost replication {REPLICATOR} {network} scram-sha-256\n"
 
 
 def service_file(addresses: Mapping[str, Address]) -> str:
-    """``pg_service.conf`` of one region: where its servers dial each primary (node name to address).
+    """The ``pg_service.conf`` of one region: where its servers dial each primary (node name to address).
 
     Replication ignores connect_timeout and would wait two minutes for a silent host.
     """
@@ -83,12 +83,12 @@ def service_file(addresses: Mapping[str, Address]) -> str:
 
 
 def password_file(replicator_password: str) -> str:
-    """``PGPASSFILE`` of the servers. libpq refuses it unless its mode is 0600."""
+    """The text of the servers' ``PGPASSFILE``. libpq refuses the file unless its mode is 0600."""
     return f"*:*:*:{REPLICATOR}:{replicator_password}\n"
 
 
 def roles(application_verifier: str, replicator_verifier: str) -> list[str]:
-    """Statements for the superuser, before the schema.
+    """The statements that create the lab's two roles. The superuser runs them before the schema.
 
     SCRAM verifiers, not passwords: a failing statement is logged.
     """
@@ -99,6 +99,7 @@ def roles(application_verifier: str, replicator_verifier: str) -> list[str]:
 
 
 def database() -> list[str]:
+    """The statements that create the lab's empty database."""
     return [f"create database {DATABASE}"]
 
 
@@ -230,7 +231,7 @@ def zookeeper_ids(topology: Topology) -> dict[str, int]:
 
 
 def zoo_cfg(topology: Topology, data: str, peers: Mapping[str, ZooKeeperAddresses]) -> str:
-    """``zoo.cfg`` of one region's server. ``data``: its directory; ``peers``: all servers, as seen there."""
+    """The ``zoo.cfg`` of one region's server. ``data``: its directory; ``peers``: all servers, as seen there."""
     ids = zookeeper_ids(topology)
     settings: dict[str, Any] = dict(ZOOKEEPER, dataDir=data)
     for region, at in peers.items():

@@ -88,7 +88,8 @@ def _delays(table: Mapping[str, Any], names: list[str], bad: Bad) -> dict[Pair, 
         if not _is_number(delay) or not 0 <= delay <= 10_000:
             raise bad(f'delay "{key}" must be a number of milliseconds from 0 to 10000, not {delay!r}')
         target = one_way if "->" in key else both_ways
-        for pair in list(permutations(ends))[: 1 if "->" in key else 2]:
+        directions = 1 if "->" in key else 2
+        for pair in list(permutations(ends))[:directions]:
             if pair in target:
                 raise bad(f"the delay from {pair[0]} to {pair[1]} is given twice")
             target[pair[0], pair[1]] = float(delay)

@@ -118,7 +118,7 @@ class Wan:
                 connection.abort()
 
     def heal_links(self) -> None:
-        """All links open, with the topology's delays."""
+        """Open all links, and give them the topology's delays."""
         for link in self._links.values():
             link.change(link.nominal_ms, "open")
 
@@ -268,11 +268,13 @@ class _End(asyncio.Protocol):
             self._transport.write(data)
 
     def end(self) -> None:
+        """Close the socket for writing only."""
         if self._transport and not self._transport.is_closing():
             with suppress(OSError):  # reset by its peer meanwhile, of which we hear next
                 self._transport.write_eof()
 
     def read(self, wanted: bool) -> None:
+        """Resume or pause reading from the socket."""
         if wanted is not self._reading and self._transport and not self._transport.is_closing():
             self._reading = wanted
             (self._transport.resume_reading if wanted else self._transport.pause_reading)()
@@ -311,6 +313,7 @@ class _ProxiedConnection:
         self._opening: asyncio.TimerHandle | None = None
 
     def made(self, end: _End) -> None:
+        """Handle a socket that has just connected. The dialler's socket sends CONNECT over the link."""
         if end is self.server:
             if self.dialler.closed:
                 end.abort()
@@ -335,6 +338,7 @@ class _ProxiedConnection:
             end.out.send(item)
 
     def lost(self, end: _End, error: Exception | None) -> None:
+        """Handle a socket that has closed. After an error, ABORT goes to the other end."""
         if error:  # otherwise it was closed here
             end.out.send(_LinkSignal.ABORT)
         if self.dialler.closed and (self.server.closed or self._early is not None):

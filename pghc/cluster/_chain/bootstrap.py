@@ -29,7 +29,10 @@ async def make(connection: Connection, statements: Iterable[str]) -> int:
 
 
 async def make_database(connection: Connection, password: str, replicator_password: str) -> int:
-    """Roles and the empty database. The statements contain verifiers, not passwords, as the server may log them."""
+    """Create the roles and the empty database. Returns how many of them were new.
+
+    The statements contain verifiers, not passwords, as the server may log them.
+    """
     pairs = (password, settings.APPLICATION), (replicator_password, settings.REPLICATOR)
     encrypt = connection.pgconn.encrypt_password
     verifiers = [encrypt(word.encode(), role.encode(), b"scram-sha-256").decode() for word, role in pairs]

@@ -118,7 +118,10 @@ def _begin(stores: Sequence[Primary], position: int, timeout: float) -> tuple[di
 
 
 def _other_chains(stores: Sequence[Primary], position: int) -> dict[str, tuple[int, str]]:
-    """The other chains: each region's log position and where it begins in the write-ahead log. Skips silent regions."""
+    """The regions whose chain did not begin at ``position``. Skips silent regions.
+
+    Each has the log position of its chain, and where that chain begins in the write-ahead log.
+    """
     query, chains = "select chain, coalesce(began, '0/0')::text from pghc.cursor", {}
     for store in stores:
         with suppress(PghcError):

@@ -109,7 +109,10 @@ class _States(NamedTuple):
 
 
 def _by_state(links: Mapping[Pair, Link], ends: Mapping[str, int], progressed: Mapping[Pair, Link]) -> _States:
-    """``ends``: the end of each primary's write-ahead log. ``progressed``: each link when it last made progress."""
+    """Sort the links that are held or lag into held, stopped, waiting and under way.
+
+    ``ends``: the end of each primary's write-ahead log. ``progressed``: each link when it last made progress.
+    """
     states = _States([], [], [], [])
     behind = []
     for (source, target), link in links.items():
@@ -138,6 +141,7 @@ def conflicts(target: Connection, source: str) -> dict[str, int]:
 
 
 def _unseen(primaries: Mapping[str, Connection]) -> tuple[str, ...]:
+    """The objects and open transactions that no link carries, each with its regions."""
     regions: dict[str, list[str]] = {}
     for region, connection in primaries.items():
         for (what,) in connection.execute(_UNSEEN.encode()):

@@ -231,6 +231,7 @@ def _create_in_turn(views: Sequence[View], name: str) -> None:
 
 
 def _replicate(views: Sequence[View], name: str) -> None:
+    """Connect the primaries of database ``name`` in a full mesh, and wait until all subscriptions have logged in."""
     with ExitStack() as stack:
         primaries = _in_parallel(lambda view: (view, stack.enter_context(opened(view, name))), views)
         connections = [connection for _, connection in primaries]
@@ -274,7 +275,10 @@ def _install(connection: Connection) -> list[str]:
 
 
 def _publish(view: View, connection: Connection, name: str, tables: Sequence[str]) -> None:
-    """Slots come after the schema, so that rows which the schema inserts on every primary are not replicated."""
+    """Create the publication of ``tables`` on one primary, and a slot for each other region.
+
+    Slots come after the schema, so that rows which the schema inserts on every primary are not replicated.
+    """
     connection.execute(f"create publication {schemas.PUBLICATION}; {schemas.publishing('add', tables)}".encode())
     first, *others = (slot(name, other) for other in _others(view))
     # This waits for every open transaction of the server that has written, also in other databases
@@ -284,7 +288,9 @@ def _publish(view: View, connection: Connection, name: str, tables: Sequence[str
 
 
 def _subscribe(view: View, connection: Connection, name: str) -> None:
-    """With synchronous_commit, a subscriber confirms each transaction at once, so its slot shows what has arrived.
+    """Subscribe one primary to the database in each other region.
+
+    With synchronous_commit, a subscriber confirms each transaction at once, so its slot shows what has arrived.
 
     `create subscription` logs in to its source and asks for the published tables, which takes seven round trips. This
     primary publishes the same tables, so each subscription asks it, and then turns to the real source.
@@ -346,7 +352,10 @@ def _drop_slots_on(connection: Connection, name: str) -> None:
 
 
 def _drop_database(view: View, name: str) -> None:
-    """`drop database` waits for every unfinished login: on the primary, and again on each replica that replays it."""
+    """Drop the database and its slots in one region, and end the abandoned logins that delay the drop.
+
+    `drop database` waits for every unfinished login: on the primary, and again on each replica that replays it.
+    """
     with connected(view, view.primary()) as connection, ThreadPoolExecutor(1) as pool:
         _drop_slots_on(connection, name)
         dropping = pool.submit(connection.execute, f"drop database if exists {name} with (force)".encode())
@@ -358,7 +367,10 @@ def _drop_database(view: View, name: str) -> None:
 
 
 def _delete_nodes(view: View, name: str) -> None:
-    """Delete nodes in batches, because kazoo's recursive deletion waits for a quorum once per node."""
+    """Delete the database's nodes in ZooKeeper.
+
+    They go in batches, because kazoo's recursive deletion waits for a quorum once per node.
+    """
     with zookeeper(view, session=MAX_SESSION_SECONDS) as client:  # a shorter one ends when a busy machine stalls
         # A client of another region may have created the newest node
         client.sync_async("/").get(timeout=PATIENCE_SECONDS)
@@ -386,7 +398,7 @@ def _tree(client: KazooClient, roots: Sequence[str]) -> list[str]:
 
 
 def _is_leftover(name: str) -> bool:
-    """Whether its owner has ended or has given it up. Of another machine's database this is not known."""
+    """Whether the database's owner has ended or has given it up. Of another machine's database this is not known."""
     owner = NAME.fullmatch(name)
     if not owner or owner["machine"] != _machine():
         return False

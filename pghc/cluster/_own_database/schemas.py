@@ -135,12 +135,14 @@ def _was_equal(
 
 
 def _finish(session: PsqlSession, tables: Sequence[str]) -> str:
-    """Do all that can still fail. Returns the transaction's id."""
+    """Publish the tables again, and do all else that can fail before the commit. Returns the transaction's id."""
     session.execute(publishing("add", tables) + "close pghc_guard;")
     return str(session.value("select pg_current_xact_id()::text"))
 
 
 def _commit(views: Sequence[View], sessions: Sequence[PsqlSession], ids: Sequence[str]) -> None:
+    """Commit on all primaries. If one fails, the `ClusterError` says which primaries have the change."""
+
     def commit(view: View, session: PsqlSession, transaction: str) -> str:
         try:
             session.execute("commit;")
@@ -190,7 +192,7 @@ def _sessions(views: Sequence[View], name: str, psql: str) -> Iterator[list[Psql
 
 
 def _on_all(do: Callable[[PsqlSession], T], sessions: Sequence[PsqlSession]) -> list[T]:
-    """The results on all primaries at once. An error or Ctrl-C ends all sessions."""
+    """Call ``do`` on all primaries at once, and return the results. An error or Ctrl-C ends all sessions."""
     with ThreadPoolExecutor(len(sessions)) as pool:
         try:
             return list(pool.map(do, sessions))

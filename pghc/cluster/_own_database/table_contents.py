@@ -57,6 +57,7 @@ def other_differences(primaries: Iterable[Connection]) -> tuple[str, ...]:
 
 
 def _others(connection: Connection) -> dict[str, str | None]:
+    """The state of table definitions, sequences, large objects and materialized views, as comparable texts."""
     state = dict(connection.execute(_OTHERS.encode()).fetchall())
     for (view,) in connection.execute(_VIEWS.encode()).fetchall():
         state[f"the materialized view {view}"] = value(connection, DIGEST.format(view))

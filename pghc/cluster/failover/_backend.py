@@ -15,7 +15,10 @@ class Replacing(Servers):
     """The base of a backend that can replace servers."""
 
     def start(self, node: str) -> None:
-        """Returns when the server is accessible. A former primary becomes a replica with its successor's data."""
+        """Start the server, and return when it is accessible.
+
+        A former primary becomes a replica with its successor's data.
+        """
         lacks = self._lacks()
         if lacks.get(node) == losses.FORMER:
             self.rebuild(node)
@@ -24,7 +27,7 @@ class Replacing(Servers):
             self._rejoin(node)
 
     def resume(self, node: str) -> None:
-        """As `start`, for a server that is paused."""
+        """Resume a paused server. As in `start`, a former primary becomes a replica."""
         self._resume(node)
         if self._lacks().get(node) == losses.FORMER:
             self.rebuild(node)

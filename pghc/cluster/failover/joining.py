@@ -55,6 +55,7 @@ def settle(servers: Servers, regions: Sequence[str], say: Say = lambda _: None) 
 
 
 def settle_with(servers: Servers, regions: Sequence[str], client: Client, say: Say) -> None:
+    """Connect the servers of these regions as `settle` does, with an open ZooKeeper client."""
     views = {name: servers.view(name) for name in servers.topology.names}
     sides = {name: Side(view, terms.current(client, view, name)) for name, view in views.items()}
     pairs = [(sides[one], sides[other]) for one, other in servers.topology.pairs if {one, other} & {*regions}]
@@ -102,7 +103,7 @@ def _install(servers: Servers, side: Side) -> None:
 
 
 def attempt(what: Callable[..., None], arguments: tuple[Any, ...], say: Say) -> bool:
-    """Whether it succeeded."""
+    """Call ``what``, and return whether it succeeded. A `PghcError` is reported to ``say``, and not raised."""
     try:
         what(*arguments)
     except PghcError as error:

@@ -99,6 +99,7 @@ def _succeed(view: View, names: Sequence[str], term: Term, client: Client) -> st
 
 
 def _farthest(view: View, names: Sequence[str], term: Term) -> tuple[str, int]:
+    """The name and log position of the replica with the most log. Raises `ClusterError` if no replica answers."""
     standings = _standings(view, names)
     if not standings:
         raise ClusterError(

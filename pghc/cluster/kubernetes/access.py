@@ -70,7 +70,10 @@ class Found:
 
 
 class Access:
-    """Questions to the cluster of this name. ``wanted``: the topology of one that is yet to be made."""
+    """Queries the kind cluster of this name through docker, kubectl and its gateways.
+
+    ``wanted``: the topology of a cluster that is yet to be made.
+    """
 
     def __init__(self, cluster: str, wanted: Topology | None = None) -> None:
         self.cluster = cluster
@@ -83,13 +86,13 @@ class Access:
     # Facts that do not change while the cluster exists
 
     def facts(self, seconds: float = ANSWER) -> Known:
-        """Raises `NotRunning`."""
+        """The cluster's topology, passwords and ports, which are read only once. Raises `NotRunning`."""
         if self._known is None:
             self._known = self._learn(seconds)
         return self._known
 
     def forget(self) -> None:
-        """After the cluster was made, changed or removed."""
+        """Discard all cached answers, after the cluster was made, changed or removed."""
         self._known, self._states = None, (-FRESH, {})
         self._kept_until = 0.0
 
@@ -266,7 +269,7 @@ class Access:
         return self.files / "bin/kubectl"
 
     def _environment(self) -> dict[str, str]:
-        """That of docker and kubectl, with this cluster's kubectl first on ``PATH``."""
+        """The environment of docker and kubectl, with this cluster's kubectl first on ``PATH``."""
         environment = programs.environment()
         return environment | {"PATH": f"{self._kubectl_link.parent}{os.pathsep}{environment['PATH']}"}
 
@@ -345,6 +348,7 @@ def is_pod_of(name: str, server: Node) -> bool:
 
 
 def containers(found: Json) -> list[Json]:
+    """The status of each container of a pod."""
     return list(found.get("status", {}).get("containerStatuses", []))
 
 
@@ -360,6 +364,7 @@ def waiting(found: Json) -> str:
 
 
 def state(found: Json) -> State:
+    """Whether a pod's server is running, paused or stopped."""
     if found["metadata"].get("annotations", {}).get(PAUSED):
         return "paused"
     return "running" if running(found) and "deletionTimestamp" not in found["metadata"] else "stopped"
@@ -370,7 +375,7 @@ def is_ready(found: Json) -> bool:
 
 
 def regions(nodes: Sequence[Json]) -> dict[str, str]:
-    """Machine to region."""
+    """The region of each machine that has one, by the machine's name."""
     labels = {each["metadata"]["name"]: each["metadata"]["labels"].get(REGION_LABEL) for each in nodes}
     return {name: region for name, region in labels.items() if region}
 

@@ -19,7 +19,10 @@ STUCK = ("CreateContainerConfigError", "ErrImageNeverPull", "ErrImagePull", "Ima
 
 
 class Cause(NamedTuple):
-    """``detail`` is empty if Kubernetes knows of no fault. ``passes``: Kubernetes repairs it without a command."""
+    """The reason why a pod does not run.
+
+    ``detail`` is empty if Kubernetes knows of no fault. ``passes``: Kubernetes repairs it without a command.
+    """
 
     detail: str
     passes: bool = False

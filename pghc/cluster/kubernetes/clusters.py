@@ -40,7 +40,7 @@ def make(directory: Path, topology: Topology | None) -> Clusters:
 
 
 class Known(NamedTuple):
-    """What is the same in all regions and does not change. ``prefix``: of the namespaces' names."""
+    """The topology and passwords, which all regions share and which never change. ``prefix``: of the namespaces."""
 
     topology: Topology
     prefix: str
@@ -48,7 +48,7 @@ class Known(NamedTuple):
 
 
 class Clusters:
-    """Can neither start nor stop servers: Kubernetes does."""
+    """The backend for one Kubernetes cluster per region. It neither starts nor stops servers: Kubernetes does."""
 
     name = "kubernetes"
 
@@ -73,7 +73,7 @@ class Clusters:
         raise ClusterError(f"after {READY:g} s these do not answer: {silent}", status.remedy)
 
     def down(self, *, purge: bool = False) -> None:
-        """Raises `ClusterError`."""
+        """Refuse to stop the servers of a real cluster: always raises `ClusterError`."""
         remedy = "`kubectl delete namespace` removes a region with its data."
         raise ClusterError("pghc does not stop servers of a real cluster, nothing was changed", remedy)
 
@@ -93,7 +93,7 @@ class Clusters:
         return Status(self.name, ", ".join(topology.names), True, nodes, [], remedy=remedy)
 
     def view(self, region: str) -> View:
-        """Raises `NotRunning`, `BadInput`."""
+        """The servers as reached through a tunnel to the region's gateway. Raises `NotRunning`, `BadInput`."""
         return self._view(self.topology.region(region).name, self._primaries())
 
     def api_token(self) -> str:
@@ -120,7 +120,7 @@ class Clusters:
     # kubectl
 
     def _look(self) -> Known:
-        """What the current context's cluster knows. Raises `NotRunning`."""
+        """The topology and passwords, read once from the current context's cluster. Raises `NotRunning`."""
         if self._known is None:
             current = _run("config", "current-context").strip()
             namespace = _namespace(current)
@@ -164,7 +164,7 @@ def _status(node: Node, view: View | str) -> NodeStatus:
 
 
 class Forward:
-    """`kubectl port-forward` to a region's gateway, which ends with this process. It is started again when it breaks.
+    """A tunnel (`kubectl port-forward`) to a region's gateway. It restarts if it breaks, and ends with this process.
 
     ``addresses``: where each server is reached on this machine.
     """

@@ -45,13 +45,14 @@ def quiet(_: str) -> None:
 
 
 def make(directory: Path, topology: Topology | None) -> Kind:
+    """The backend for this directory. It starts nothing, but points this process's kubectl to the cluster."""
     kind = Kind(cluster_name(directory), topology)
     kind.put_on_path()
     return kind
 
 
 def cluster_name(directory: Path) -> str:
-    """One name per user. Another directory than the default means a second cluster of the same user."""
+    """The name of the user's kind cluster. Another directory than the default means a second cluster of that user."""
     if given := os.environ.get("PGHC_KIND"):
         return given
     user = re.sub(r"[^a-z0-9-]", "", re.sub(r"[_.]", "-", getpass.getuser().lower()))
@@ -88,7 +89,7 @@ class Kind(Replacing):
 
     @property
     def topology(self) -> Topology:
-        """That of the cluster; before it is made, the one it will get."""
+        """The topology of the cluster; before it is made, the one it will get."""
         with suppress(NotRunning):
             return self.access.facts().topology
         return self.access.expected()
@@ -180,7 +181,10 @@ class Kind(Replacing):
     # CanReplace, and what `pghc.cluster.failover` needs for it
 
     def lose(self, name: str) -> None:
-        """kill -9, and the data is deleted. It stays down until `up`, `start`, or what replaces it."""
+        """Kill a server or a region's servers (kill -9), and delete their data.
+
+        A server stays down until `up`, `start`, or what replaces it.
+        """
         topology = self.topology
         lost = topology.region(name).nodes if name in topology.names else [topology.node(name)]
         with ThreadPoolExecutor(len(lost)) as pool:
@@ -264,7 +268,7 @@ class Kind(Replacing):
     def set_link(
         self, source: str, target: str, *, delay_ms: float | None = None, state: LinkState | None = None
     ) -> None:
-        """Raises `BadInput`, `ClusterError`."""
+        """Change one direction between two regions, at both their gateways. Raises `BadInput`, `ClusterError`."""
         change = {key: value for key, value in (("delay_ms", delay_ms), ("state", state)) if value is not None}
         for region in (source, target):
             self.access.gateway(region, "PATCH", f"/links/{source}/{target}", change)
@@ -317,7 +321,7 @@ class Kind(Replacing):
         self.access.docker("kill", self.access.machine(region))
 
     def start_node(self, region: str) -> None:
-        """Power on. Its pods start again by themselves."""
+        """Power on the region's machine. Its pods start again by themselves."""
         self.access.docker("start", self.access.machine(region))
 
     # Ending faults

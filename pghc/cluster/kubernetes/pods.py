@@ -56,7 +56,7 @@ def view() -> View:
 
 
 def credentials(secret: Mapping[str, str]) -> Credentials:
-    """From the entries of the Secret ``pghc``. A pod mounts only some of them."""
+    """The passwords in the entries of the Secret ``pghc``. A pod mounts only some of them."""
     return Credentials(
         password=secret.get("password", ""),
         admin_password=secret.get("admin-password", ""),

@@ -49,7 +49,7 @@ def look(access: Access, patience: float = 1.0) -> Status:
 def _without_kubernetes(
     access: Access, error: NotRunning, regions: int, machines: Mapping[str, str]
 ) -> tuple[str, str]:
-    """A few words for each server, and the remedy, which explains the cause once."""
+    """Explain why Kubernetes gives no status: a few words for each server, and a remedy that states the cause once."""
     control_plane, remedy = machine_names(access.cluster, 0)[0], _remedy(access, regions, machines)
     if machines.get(control_plane) != "running":
         return error.what, f"{remedy} {THROUGH}"
@@ -66,7 +66,10 @@ def _unreachable(access: Access, why: str, remedy: str) -> Status:
 
 
 def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor, left: Callable[[], float]) -> Status:
-    """``left``: seconds for a question that is asked now. Raises `NotRunning` when Kubernetes does not answer."""
+    """Build the status from the answers of Kubernetes, the machines, the gateways and the servers.
+
+    ``left``: seconds for a question that is asked now. Raises `NotRunning` when Kubernetes does not answer.
+    """
     control_plane = machine_names(access.cluster, 0)[0]
     if (now := machines.get(control_plane, "gone")) != "running":
         raise NotRunning(f"the machine {control_plane} is {now}")
@@ -210,7 +213,10 @@ def machine_names(cluster: str, regions: int) -> list[str]:
 
 
 def main() -> None:
-    """For ``cluster/up.sh NAME``: a line for each server that does not answer. A busy machine gets more time here."""
+    """Print a line for each server or gateway that does not answer, for ``cluster/up.sh NAME``.
+
+    A busy machine gets more time here.
+    """
     now = look(Access(sys.argv[1]), patience=10)
     for name, why in now.silent_gateways.items():
         sys.stdout.write(f"silent {name}: {why}\n")

@@ -18,7 +18,7 @@ def server() -> int | None:
 
 
 def runs(process: psutil.Process) -> bool:
-    """False also for a process that has ended, and that its parent has not collected yet."""
+    """Whether the process runs. False also if it has ended, and its parent has not collected it yet."""
     with suppress(psutil.NoSuchProcess):
         return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
     return False

@@ -49,7 +49,7 @@ class Patience:
         self._last_progress = 0.0
 
     async def wait(self, result: Awaitable[T], process: Process | None, listens: Callable[[], bool] | None = None) -> T:
-        """The ``result`` that ``process`` works on, or that several servers do. Raises `Stalled`.
+        """Wait for the ``result`` that ``process`` works on, or that several servers do. Raises `Stalled`.
 
         ``listens``: whether the process has opened its port, if it is a server.
         """

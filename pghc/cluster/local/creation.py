@@ -29,7 +29,10 @@ NO_SPARE_WAL = ("-c", "wal_recycle=off")
 
 
 class Creation:
-    """The steps in their order: `make_postgres`; when the primaries run, `make_slots`; then `make_mesh`."""
+    """Makes the databases of a new cluster.
+
+    The steps in their order: `make_postgres`; when the primaries run, `make_slots`; then `make_mesh`.
+    """
 
     def __init__(
         self, deployment: LocalDeployment, cluster: Cluster, tools: Tools, processes: Children, logs: Path

@@ -126,6 +126,7 @@ class LocalDeployment:
         return self.data / f"{region}.pg_service.conf"
 
     def _orders(self, node: Node) -> Path:
+        """The file with an API node's settings."""
         return self.data / f"{node.name}.json"
 
     def address(self, node: str, service: str) -> Address:
@@ -137,6 +138,7 @@ class LocalDeployment:
         return {node.name: self._seen(wan, region, node.name, first_service(node.role)) for node in self.topology.nodes}
 
     def _seen(self, wan: Wan, region: str, node: str, service: str) -> Address:
+        """The address at which ``region`` dials a service: directly within the region, otherwise through the WAN."""
         if self.topology.node(node).region == region:
             return self.address(node, service)
         return wan.address(region, node, service)
@@ -237,7 +239,7 @@ class LocalDeployment:
             self.write(self.data / node.name / "postgresql.auto.conf", "")
 
     def lose(self, node: Node) -> None:
-        """Delete its data."""
+        """Delete the server's data."""
         forget_shared_memory(self.data / node.name)
         for name in (node.name, f"{node.name}.new"):
             with suppress(FileNotFoundError):

@@ -49,7 +49,7 @@ class Cluster:
 
 
 class ClusterDirectory:
-    """The directory and its files.
+    """The directory of an embedded cluster, and its files.
 
     cluster.json: topology and passwords (0600). supervisor.json: the running supervisor's process, address and key, and
     the servers' addresses (0600). lock: held by the supervisor. logs/: one file per server, and the supervisor's.
@@ -220,7 +220,7 @@ class ClusterDirectory:
         return None
 
     def purge(self) -> None:
-        """Delete the files listed above, and each directory in which nothing else is. Only while `locked`."""
+        """Delete the cluster's own files, and each directory in which nothing else is. Only while `locked`."""
         if not self.holds_cluster():
             return
         folders = self.data(), self.logs
@@ -302,7 +302,7 @@ class ClusterDirectory:
         self._supervisor.unlink(missing_ok=True)
 
     def signal_supervisor(self, number: signal.Signals) -> None:
-        """To one that does not stop by itself."""
+        """Send a signal to a supervisor that does not stop by itself."""
         if process := _supervisor_process(self._saved_supervisor()):
             with suppress(psutil.Error):
                 process.send_signal(number)

@@ -153,7 +153,7 @@ class Embedded(Replacing):
         raise failure
 
     def _status_after_start(self) -> Status:
-        """As `status`, but on an overloaded machine it waits longer for a running server, and asks it again."""
+        """The cluster's `status`. On an overloaded machine it waits longer for a running server, and asks it again."""
         for _ in _patience.attempts():
             status = self._status(_patience.STALL_SECONDS if _patience.is_overloaded() else PROBE)
             if not any(node.state == "unreachable" for node in status.nodes):
@@ -279,7 +279,7 @@ class Embedded(Replacing):
     # CanReplace, and what `pghc.cluster.failover` needs for it
 
     def lose(self, name: str) -> None:
-        """kill -9, and the data is deleted."""
+        """Kill a server or a region's servers (kill -9), and delete their data."""
         for node in nodes_of(self.topology, name):
             self._ask("lose", node=node)
 
@@ -370,6 +370,7 @@ class Embedded(Replacing):
             )
 
     def _ask(self, operation: str, patience: float = ANSWER, **arguments: Any) -> Any:
+        """Have the supervisor run an operation, and return its result."""
         supervisor = self._files.supervisor()
         if supervisor is None:
             raise self._not_running()
@@ -380,6 +381,7 @@ class Embedded(Replacing):
     def _asked(
         self, supervisor: dict[str, Any], request: dict[str, Any], patience: float = START
     ) -> Iterator[tuple[Iterator[bytes], socket.socket]]:
+        """Send a request to the supervisor. Yields the lines of its answer, and the connection."""
         try:
             with socket.create_connection(("127.0.0.1", supervisor["port"]), timeout=patience) as connection:
                 connection.sendall(json.dumps({"key": supervisor["key"], **request}).encode() + b"\n")

@@ -170,7 +170,7 @@ def _dump(data: Path, target: Path, tools: Tools) -> Path:
 
 
 def _read(path: Path) -> Iterator[tuple[Row, str]]:
-    """Entries with their request ids; one that has none gets one, for the new schema wants it."""
+    """The entries of a dumped chain with their request ids. An entry without one gets one, for the new schema."""
     with open(path) as file:
         for line in file:
             zk_id, node_id, digest, request = line.rstrip("\n").split("\t")
@@ -215,7 +215,7 @@ def _apply(path: Path, length: int, views: Mapping[str, View]) -> list[str]:
 
 
 def _await_replica(primary: Primary) -> None:
-    """The log cannot replace these entries, so another server must have them."""
+    """Wait until a replica has the carried entries, because the log cannot replace them."""
     end = primary.ends().end
     for _ in polls(ARRIVE, 0.1):
         if (replicated := primary.ends().replicated) is None or replicated >= end:

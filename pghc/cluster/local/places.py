@@ -120,7 +120,10 @@ def delete_own_files(folder: Path, regions: Collection[str] | None = None) -> No
 
 
 def _own_files(folder: Path, regions: Collection[str] | None) -> list[Path]:
-    """The files that name a region come last, so an interrupted deletion can be completed."""
+    """The cluster's own files in ``folder``.
+
+    The files that name a region come last, so an interrupted deletion can be completed.
+    """
     names = [path.name for path in folder.iterdir()] if folder.is_dir() else []
     regions = regions or {found["region"] for found in map(_REGION.fullmatch, names) if found}
     own = re.compile("|".join([_SHARED, *(re.escape(region) + _OF_REGION for region in regions)]))

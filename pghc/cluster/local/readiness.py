@@ -35,6 +35,8 @@ MOVE_AWAY = (
 
 
 class Readiness:
+    """Waits until started servers answer, and says why if they do not."""
+
     def __init__(self, deployment: LocalDeployment, _is_new: Callable[[], bool] = lambda: False) -> None:
         self._deployment = deployment
         self._is_new = _is_new
@@ -64,7 +66,7 @@ class Readiness:
             return False
 
     async def wait_for_postgres(self, node: Node, process: Process, database: str = settings.DATABASE) -> None:
-        """Wait until it answers queries. Raises `ClusterError` with the end of its log."""
+        """Wait until the server answers queries. Raises `ClusterError` with the end of its log."""
 
         async def answers() -> bool:
             try:
@@ -80,7 +82,7 @@ class Readiness:
         await self._wait(node, process, answers, "does not accept connections")
 
     async def wait_for_zookeeper(self, node: Node, process: Process, *, quorum: bool = True) -> None:
-        """Wait until it leads or follows a quorum; without ``quorum``, only until it looks for one."""
+        """Wait until the server leads or follows a quorum; without ``quorum``, only until it looks for one."""
 
         async def answers() -> bool:
             with suppress(OSError, TimeoutError):
@@ -92,7 +94,7 @@ class Readiness:
         await self._wait(node, process, answers, "has not joined a quorum" if quorum else "does not answer")
 
     async def wait_for_api(self, node: Node, process: Process) -> None:
-        """Wait until it answers and can read from a server of its region."""
+        """Wait until the API node answers and can read from a server of its region."""
 
         async def answers() -> bool:
             with suppress(OSError, ValueError, TimeoutError):

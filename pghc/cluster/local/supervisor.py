@@ -61,6 +61,8 @@ _REPORT_SECONDS = 45.0
 
 
 class Supervisor:
+    """Owns the servers and the WAN of an embedded cluster, and answers its clients' requests."""
+
     def __init__(self, files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard) -> None:
         self._files = files
         self._cluster = cluster
@@ -106,7 +108,10 @@ class Supervisor:
     # The cluster
 
     async def up(self, say: Say, repairs: bool = False) -> dict[str, Any]:
-        """If the client ``repairs`` after a start, links have no delay until it has `repaired` or has ended."""
+        """Start the cluster, or heal the running one.
+
+        If the client ``repairs`` after a start, links have no delay until it has `repaired` or has ended.
+        """
         async with self._busy:
             begin = time.monotonic()
             new = not self._cluster.complete
@@ -231,7 +236,10 @@ class Supervisor:
         await self._wait_for("api")
 
     async def replicas(self, _: Say) -> None:
-        """The same on a forked chain, where primaries refuse each other's rows and reconnect all the time."""
+        """Wait until all running replicas replicate, and each API node has found its primary.
+
+        It replaces `streams` on a forked chain, where primaries refuse each other's rows and reconnect all the time.
+        """
         await self._wait_for_streams(between_regions=False)
         await self._wait_for("api")
 
@@ -483,6 +491,7 @@ class Supervisor:
         server.close()
 
     def _remember(self) -> None:
+        """Write supervisor.json, by which clients find this process and the servers."""
         views = {}
         if self._wan and self._up_seconds is not None:
             views = {

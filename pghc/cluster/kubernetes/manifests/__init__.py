@@ -105,7 +105,10 @@ def pod(node: Node) -> str:
 
 
 def kind_config(topology: Topology, name: str, free: Iterator[int]) -> Json:
-    """A worker per region, and a control plane. ``free``: loopback ports for the node ports."""
+    """The configuration of kind: a worker per region, and a control plane.
+
+    ``free``: loopback ports for the node ports.
+    """
     ports = [node_port(topology, viewer, node) for viewer in topology.names for node in topology.nodes]
     ports += [control_node_port(topology, region) for region in topology.names]
     mappings = [{"containerPort": port, "hostPort": next(free), "listenAddress": "127.0.0.1"} for port in ports]
@@ -182,7 +185,7 @@ def services(topology: Topology, region: str, overlay: Overlay, prefix: str = ""
         return named_service(node.name, node.role, node.region) | {"spec": spec}
 
     def primary_of(other: str) -> Json:
-        """Leads to another region's primary. See the module `once` for the region's own."""
+        """The Service that leads to another region's primary. See the module `once` for the region's own."""
         port = SERVICES["primary"]["postgres"]
         ports = [{"name": "postgres", "port": port, "targetPort": writable_gateway_port(topology, other)}]
         behind = {"selector": behind_gateway, "ports": ports}
@@ -207,6 +210,7 @@ def services(topology: Topology, region: str, overlay: Overlay, prefix: str = ""
 
 
 def named_service(name: str, role: str, region: str) -> Json:
+    """A Service with its name and labels, but without a spec."""
     labels = {"app.kubernetes.io/name": "server", "app.kubernetes.io/component": role, REGION_LABEL: region}
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "labels": labels}}
 
@@ -236,7 +240,10 @@ def settings(topology: Topology, region: str) -> dict[str, dict[str, str]]:
     primaries = {other.primary: Address(writable(other.name), 5432) for other in topology.regions}
 
     def conf(node: Node) -> str:
-        """Any of them may become a replica, so all have a replica's settings. A primary ignores these."""
+        """The ``postgresql.conf`` of one server.
+
+        Any server may become a replica, so all have a replica's settings. A primary ignores these.
+        """
         return postgres_conf(replace(node, role="replica"), topology, version=18, listen="*", durable=True)
 
     return {

@@ -86,7 +86,7 @@ def _gateway(text: str) -> tuple[str, str]:
 
 
 def _run(given: Namespace) -> Iterator[str]:
-    """The lines that the command prints."""
+    """Run the command, and yield the lines to print."""
     if given.command == "topology":
         yield json.dumps(cut(load(given.file), given.regions, given.replicas).to_dict())
         return
@@ -105,7 +105,7 @@ def _run(given: Namespace) -> Iterator[str]:
 
 
 def _missing(topology: Topology, given: Namespace) -> Iterator[str]:
-    """For each namespace that lacks objects of `once`, a line with its name and a list of these objects."""
+    """One line per namespace that lacks objects of `once`, with its name and a list of these objects."""
     there = _items(given.existing.read()) if given.existing else []
     there = [each for each in there if each["metadata"]["namespace"].startswith(given.prefix)]
     for each in there:

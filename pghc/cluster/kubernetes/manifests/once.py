@@ -78,8 +78,9 @@ def missing_secrets(
 
 
 def missing_certificates(topology: Topology, existing: Sequence[Json]) -> list[Json]:
-    """Like `missing_secrets`, for the gateways. Each region may have its own certificate, if all trust one authority.
+    """Secrets with a gateway's certificate, for the regions that have none among ``existing``.
 
+    Each region may have its own certificate, if all trust one authority.
     Raises `BadInput` when the gateways could not verify each other.
     """
     have = {}
