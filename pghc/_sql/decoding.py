@@ -67,6 +67,7 @@ def _content(path: Path) -> bytes:
 
 
 def _decoded(data: bytes, path: Path, warn: bool) -> str:
+    """Decode a file as Unicode, or else in the encoding that it declares, or as Windows-1252."""
     wide = _wide_encoding(data)
     try:
         return data.decode(wide or "utf-8")

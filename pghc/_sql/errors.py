@@ -63,7 +63,7 @@ def advising_the_tool() -> Iterator[None]:
 
 
 def advised(remedy: str, statement: Statement) -> str:
-    """``remedy``, with `USE_THE_TOOL` for a statement of a migration."""
+    """The remedy, followed by `USE_THE_TOOL` if the statement belongs to a migration."""
     return f"{remedy} {USE_THE_TOOL}".strip() if statement.is_migration else remedy
 
 

@@ -34,7 +34,10 @@ def runs(source: Source, is_wanted: Callable[[Path], bool] | None = None) -> lis
 
 
 def _is_path(text: str) -> bool:
-    """No SQL statement is one line that ends like a file's name, or that names an existing file."""
+    """Whether the text is a path, and not SQL.
+
+    No SQL statement is one line that ends like a file's name, or that names an existing file.
+    """
     if not text.strip() or re.search(r"[;\n\0]|--\s|^--|^\\", text):
         return False
     looks_like = re.fullmatch(r"\S*(\.sql|\.sql\.gz)|[\w.~-]*/[^\s*]*", text, re.IGNORECASE)

@@ -160,7 +160,7 @@ def names_in(statement: Statement, found: re.Match[str]) -> list[str]:
 
 
 def replaced(sql: str, found: re.Match[str], new: str) -> str:
-    """``sql`` with ``new`` in place of the first group of a match in its shape."""
+    """The SQL with ``new`` in place of the first group of a match in its shape."""
     return sql[: found.start(1)] + new + sql[found.end(1) :]
 
 

@@ -185,6 +185,7 @@ def _found(name: str, statement: Statement, *, beside: bool = False) -> Path:
 
 
 def _with_found_file(copy: Statement) -> Statement:
+    """The command that copies from a file, with the absolute path of that file."""
     found = re.search(r"\bfrom\s+('(?:[^']|'')*'|[^\s;]+)", copy.command, re.IGNORECASE)
     if copy.rows is not None or not found:
         return copy

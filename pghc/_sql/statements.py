@@ -40,6 +40,7 @@ class Statement:
 
 
 def place(file: str, line: int) -> str:
+    """The file and the line, as a message names them."""
     return f"{file}, line {line}" if file else f"line {line}"
 
 
@@ -150,6 +151,7 @@ def _joined(pieces: list[str], last: str) -> str:
 
 
 def _masked(token: Token) -> str:
+    """The token as it stands in a shape: spaces for a comment, and underscores for quoted text."""
     if token.kind is TokenKind.COMMENT:
         return " " * len(token.text)
     quote = '"' if token.kind is TokenKind.NAME else "'"

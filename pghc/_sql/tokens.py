@@ -152,7 +152,7 @@ def _unescaped(escape: re.Match[str]) -> str:
 
 
 def with_semicolons(text: str, delimiter: re.Pattern[str]) -> str:
-    """``text`` with a semicolon for each delimiter outside of quotes and comments. Every line keeps its number."""
+    """The text with a semicolon for each delimiter outside of quotes and comments. Every line keeps its number."""
     pieces = []
     copied = at = 0
     found = delimiter.search(text)

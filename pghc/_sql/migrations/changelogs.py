@@ -63,6 +63,7 @@ def included(changelog: Path) -> list[Migration]:
 
 
 def _includes(changelog: Path) -> list[Migration]:
+    """The SQL files and changelogs that this changelog names directly, in order."""
     files = []
     for kind, content in _parsed(changelog):
         options = _options(content)
@@ -74,7 +75,8 @@ def _includes(changelog: Path) -> list[Migration]:
             if options.keys() & {"resourcecomparator", "resourcefilter", "filter"}:
                 raise _unread(changelog, "a filter or a comparator in Java")
             target = _found(options, changelog)
-            for file in [target] if kind == "include" else _all_below(target, options):
+            paths = [target] if kind == "include" else _all_below(target, options)
+            for file in paths:
                 files.append(Migration(file, Tool.LIQUIBASE))
         elif _entries(content):
             raise _unread(changelog, kind)
@@ -122,7 +124,10 @@ def _all_below(folder: Path, options: dict[str, str]) -> list[Path]:
 
 
 def _found(options: dict[str, str], changelog: Path) -> Path:
-    """Liquibase has a search path, which usually holds a folder above the changelog."""
+    """The file or folder that an include or a sqlFile names.
+
+    Liquibase has a search path, which usually holds a folder above the changelog.
+    """
     name = options.get("file") or options.get("path")
     if not name:
         raise BadInput(f"{changelog} has an include or a sqlFile without a path", "Add it, or correct its indentation.")
@@ -156,7 +161,7 @@ def _parsed(changelog: Path) -> Entries:
 
 
 def _loaded(text: str) -> object:
-    """Liquibase reads JSON as YAML, so its JSON may have comments and trailing commas."""
+    """Parse JSON or YAML. Liquibase reads JSON as YAML, so its JSON may have comments and trailing commas."""
     with suppress(ValueError):
         return json.loads(text)
     return yaml.load(text, yaml.BaseLoader)  # noqa: S506 (it makes only strings, so the folder 1.10 keeps its name)
@@ -179,8 +184,10 @@ def _from_data(data: object) -> str | Entries:
 
 def _entries(content: str | Entries) -> Entries:
     """The entries, with the members of each group in its place. A text has none."""
+    if isinstance(content, str):
+        return []
     found: Entries = []
-    for name, inner in [] if isinstance(content, str) else content:
+    for name, inner in content:
         found += _entries(inner) if name in _GROUPS else [(name, inner)]
     return found
 

@@ -31,7 +31,7 @@ def is_script(path: Path) -> bool:
 
 
 def has_its_name(path: Path) -> bool:
-    """Whether it is a script, or a callback for another event, such as afterClean.sql."""
+    """Whether Flyway knows the file's name: a script, or a callback for another event, such as afterClean.sql."""
     return is_script(path) or bool(re.fullmatch(r"(?:(?:before|after)[A-Z][A-Za-z]*|createSchema)(?:__.*)?", path.stem))
 
 
@@ -71,7 +71,10 @@ def ordered(files: list[Path]) -> list[Path]:
 
 
 def _of_all_locations(migrations: list[Path]) -> list[Path]:
-    """Subfolders share their versions, unless two have the same one. Then each has its own, as for modules."""
+    """The versioned migrations of all subfolders, in order.
+
+    Subfolders share their versions, unless two have the same one. Then each has its own, as for modules.
+    """
     folders: dict[Path, list[Path]] = {}
     first_of_version: dict[tuple[str, Version], Path] = {}
     clash = ""
@@ -111,7 +114,7 @@ def _versioned(migrations: list[Path]) -> list[Path]:
 
 
 def _version(text: str) -> Version:
-    """1_2, 1.02 and 1.2.0 are the same version."""
+    """A version as numbers that can be compared. 1_2, 1.02 and 1.2.0 are the same version."""
     numbers = [int(number) for number in re.split("[._]", text)]
     while numbers and numbers[-1] == 0:
         numbers.pop()

@@ -106,6 +106,7 @@ def _index(folder: Path, files: list[Path]) -> Path | None:
 
 
 def _listed(index: Path, scripts: list[Path]) -> list[Migration]:
+    """The migrations that a plan or a changelog lists. Warns of the scripts that it leaves out."""
     listed = files_to_run(index)
     known = {migration.path.resolve() for migration in listed}
     not_deployed = {index.parent / "revert", index.parent / "verify"}  # Sqitch's undo and its tests
@@ -116,6 +117,7 @@ def _listed(index: Path, scripts: list[Path]) -> list[Migration]:
 
 
 def _check_other_files(files: list[Path]) -> None:
+    """Refuse a migration that is a program, and warn of other files that look like migrations but are not *.sql."""
     for file in files:
         if _PROGRAM.fullmatch(file.name):
             raise BadInput(f"the migration {file} is a program, and PGHC runs only SQL")
@@ -245,7 +247,7 @@ def _by_first_number(name: str) -> tuple[bool, int, str]:
 
 
 def _by_numbers(path: Path) -> list[tuple[list[int], str]]:
-    """Sorts 2 before 2.1 and 10."""
+    """A sort key that puts 2 before 2.1 and 10."""
     key = []
     for version, text in re.findall(f"({_NUMBER.pattern})|([^0-9]+)", str(path)):
         numbers = [int(number) for number in re.findall("[0-9]+", version)]

@@ -92,17 +92,18 @@ def _needs_context(expression: str) -> bool:
 
 
 def _without_ignored_lines(text: str) -> str:
-    """``text`` with empty lines for those that ``--ignoreLines`` names."""
+    """The text with empty lines in place of those that ``--ignoreLines`` names."""
     while found := _IGNORED_LINES.search(text):
         end = found.end()
-        for _ in range(min(int(found[1]), len(text)) + 1 if found[1] else 0):  # its own line, and so many more
+        line_count = min(int(found[1]), len(text)) + 1 if found[1] else 0  # its own line, and so many more
+        for _ in range(line_count):
             end = text.find("\n", end) + 1 or len(text)
         text = text[: found.start()] + "\n" * text.count("\n", found.start(), end) + text[end:]
     return text
 
 
 def _with_properties(text: str) -> str:
-    """``text`` with the values of its own ``--property`` lines. The first value of a name counts."""
+    """The text with the values of its own ``--property`` lines filled in. The first value of a name counts."""
     for definition in _PROPERTY.findall(text):
         attributes = _attributes(definition)
         if applies(attributes) and "name" in attributes:
@@ -111,7 +112,7 @@ def _with_properties(text: str) -> str:
 
 
 def _delimited(body: str, delimiter: str) -> str:
-    """``body`` with semicolons for its endDelimiter, which is written like a regular expression."""
+    """The changeset with semicolons in place of its endDelimiter, which is written like a regular expression."""
     delimiter = re.sub(r"\\[nrs][*+?]?|\\|^\^", "", delimiter)
     if delimiter in ("", ";"):
         return with_semicolons(body, _DEFAULT_DELIMITER)

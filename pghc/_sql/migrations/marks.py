@@ -97,7 +97,10 @@ def _directions(text: str, file: str) -> list[re.Match[str]]:
 
 
 def _plain_directions(text: str, file: str) -> list[re.Match[str]]:
-    """A bare "up" and "down" may also label columns or functions. So "up" must be on top, and "down" follow a ";"."""
+    """The comments "up" and "down", if they divide the file into a migration and its undo.
+
+    A bare "up" and "down" may also label columns or functions. So "up" must be on top, and "down" follow a ";".
+    """
     marks = _marks(_PLAIN_DIRECTION, text)
     if [bool(mark["up"]) for mark in marks] != [True, False]:
         return []

@@ -13,12 +13,12 @@ JOURNAL = "meta/_journal.json"
 
 
 def is_plan(path: Path) -> bool:
-    """A project may give its plan another name."""
+    """Whether the file is a plan of Sqitch. A project may give its plan another name than `PLAN`."""
     return path.name == PLAN or (path.suffix == ".plan" and path.with_name("deploy").is_dir())
 
 
 def deployed(plan: Path) -> list[Path]:
-    """Raises `BadInput`."""
+    """The deploy scripts of a plan of Sqitch, in order. Raises `BadInput`."""
     names = []  # of changes, and of tags, which begin with @
     for line in text_of(plan).removeprefix("\ufeff").splitlines():
         words = line.strip().removeprefix("+").split()
@@ -45,7 +45,7 @@ def _script(plan: Path, change: str, later: list[str]) -> Path:
 
 
 def in_journal(folder: Path) -> list[str]:
-    """The names of the files. Raises `BadInput`."""
+    """The names of the SQL files that Drizzle's journal lists, in order. Raises `BadInput`."""
     try:
         entries = json.loads(text_of(folder / JOURNAL).removeprefix("\ufeff"))["entries"]
         return [f"{entry['tag']}.sql" for entry in entries]

@@ -85,7 +85,10 @@ def of_command(exit_code: int, output: str, http_error: int | None = None) -> An
 
 
 def of_error(error: Exception) -> Answer:
-    """Of an error of Postgres, only the first line counts. Its detail quotes the whole row."""
+    """The answer of a transaction that has raised: the error's type and message.
+
+    Of an error of Postgres, only the first line counts. Its detail quotes the whole row.
+    """
     primary = error.diag.message_primary if isinstance(error, psycopg.Error) else None
     message = primary or raised(error).partition(": ")[2]
     fields = (AnswerField(("error",)), AnswerField(("message",)))
@@ -114,7 +117,8 @@ class _Pieces:
 
     def add_words(self, text: str, path: _Path) -> None:
         for piece in pieces_of(text):
-            for word in _WORD.findall(piece) if isinstance(piece, str) else [piece.text]:
+            words = _WORD.findall(piece) if isinstance(piece, str) else [piece.text]
+            for word in words:
                 self.add(word, path)
 
     def add_json(self, value: object, path: _Path) -> None:
@@ -156,7 +160,7 @@ class _Pieces:
             self._open.remove(id(value))
 
     def _add_compound(self, value: Any, path: _Path) -> None:
-        """A collection counts by its items, and any object by its attributes, too."""
+        """Add a collection by its items, and any object by its attributes, too."""
         kind = type(value)
         if hasattr(kind, "__array__") and hasattr(kind, "items"):  # a DataFrame or a Series
             self._add_mapping(value.items(), path)
@@ -210,11 +214,12 @@ class _Pieces:
 
 
 def _field_name(key: object) -> str:
-    """Empty if the key does not look like the name of a field."""
+    """The key if it looks like the name of a field, and else an empty text."""
     return key if isinstance(key, str) and _FIELD_NAME.fullmatch(key) else ""
 
 
 def _shows_address(value: object) -> bool:
+    """Whether the value has the default ``repr``, which shows its memory address."""
     return type(value).__repr__ is object.__repr__
 
 
@@ -223,7 +228,10 @@ def _is_of_an_orm(value: object) -> bool:
 
 
 def _attributes(value: object) -> dict[str, object]:
-    """A private helper may lead to a whole connection pool, so it stays opaque."""
+    """The attributes by which an object is compared.
+
+    A private helper may lead to a whole connection pool, so it stays opaque.
+    """
     names = set(getattr(value, "__dict__", ()))
     for kind in type(value).__mro__:
         if "__slots__" in vars(kind):

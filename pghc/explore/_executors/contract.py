@@ -66,6 +66,7 @@ def kind_of_ddl(statements: Iterable[str], schema: Schema) -> Unreplicated:
 
 
 def add_a_key(catalog: Catalog) -> str:
+    """The remedy for a table without a replica identity."""
     return (
         "Give the table a primary key, or `replica identity full`, so that replication can find a row. "
         f"All tables without a key: {printable(', '.join(catalog.keyless))}."
@@ -73,6 +74,7 @@ def add_a_key(catalog: Catalog) -> str:
 
 
 def now() -> int:
+    """Microseconds since the epoch."""
     return time.time_ns() // 1000
 
 

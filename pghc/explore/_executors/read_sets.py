@@ -31,6 +31,7 @@ def watching(executors: Iterable[Executor], catalog: Catalog, tables: Iterable[s
 
 
 def reported_rows(log: ServerLog, catalog: Catalog) -> frozenset[TableRow]:
+    """The rows that the policy of `watching` has reported in the server's log."""
     rows = set()
     for message in set(log.messages()):
         if report := _REPORT.fullmatch(message.text):

@@ -44,7 +44,10 @@ class AcceptLine(NamedTuple):
 
 
 def entry_of(name: str, reason: str, operations: Collection[str]) -> AcceptLine:
-    """``operations``: all names of operations. They tell the "for" of an entry from that of "search for items"."""
+    """Parse one entry of ``[accept]``.
+
+    ``operations``: all names of operations. They tell the "for" of an entry from that of "search for items".
+    """
     kind, _, rest = name.partition(":")
     kind, rest = kind.strip(), rest.strip()
     position = rest.find(_FOR)
@@ -62,7 +65,10 @@ def name_for_operation(kind: NameKind, subject: str, operation: str) -> str:
 
 
 def check_names(accepted: Iterable[str], operations: Collection[str], tables: Iterable[Table] | None = None) -> None:
-    """Raises `BadInput` for a name that no report on this input can have. ``tables``: the schema's, once known."""
+    """Check that a report on this input can have each accepted name.
+
+    ``tables``: the schema's, once known. Raises `BadInput`.
+    """
     kinds = {kind.label: kind.subject for kind in (*WarningKind, *AnomalyKind, *UnrunWrite)}
     known: dict[str, Collection[str]] = {"operation": operations}
     if tables is not None:

@@ -38,7 +38,7 @@ _TOML = re.compile(r"""(?:\s|#.*+)*+(?:\[|[\w"'-]+[ \t]*=)""")
 
 @dataclass(frozen=True)
 class ExploreSettings:
-    """The fields are the keys of the file. ``folder``: where the commands run."""
+    """The settings of an exploration, one field per key of the TOML file. ``folder``: where the commands run."""
 
     migrate: Operation | None = None
     serve: str | None = None
@@ -82,7 +82,7 @@ def is_toml(path: Path, text: str) -> bool:
 
 
 def from_toml(path: Path, text: str) -> ExploreSettings:
-    """Raises `BadInput`."""
+    """The settings in the text of a TOML file. Raises `BadInput`."""
     try:
         values = tomllib.loads(_unfenced(text))
     except tomllib.TOMLDecodeError as error:
@@ -135,18 +135,24 @@ def suggestion(wrong: str, right: Collection[str]) -> str:
 
 
 def choices(wrong: str, right: Collection[str]) -> str:
+    """A remedy for a wrong name: the closest right one, or else all of them."""
     return suggestion(wrong, right) or f"Use one of {', '.join(right)}."
 
 
 def _unfenced(text: str) -> str:
-    """Without the code fence with which it was copied from a README."""
+    """The text without the code fence with which it was copied from a README."""
     fenced = re.fullmatch(r"(?s)(\s*)```\w*(.*?)(?:```\s*)?", text)
     return fenced[1] + fenced[2] if fenced else text
 
 
 def _check_misplaced(path: Path, table: str, entries: object) -> None:
-    """TOML counts a key below ``[operations]`` as an operation, such as a ``seed`` that was added at the file's end."""
-    for key, value in entries.items() if isinstance(entries, dict) else ():
+    """Refuse a top-level key that stands below a table's header.
+
+    TOML counts a key below ``[operations]`` as an operation, such as a ``seed`` that was added at the file's end.
+    """
+    if not isinstance(entries, dict):
+        return
+    for key, value in entries.items():
         if key in KEYS and not (key in _ALSO_NAMES and isinstance(value, str)):
             remedy = "Move it above the first [table]. If it is meant as a name, choose another."
             raise BadInput(f"{path} has the key {key!r} below [{table}]", remedy)

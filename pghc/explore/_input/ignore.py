@@ -11,7 +11,7 @@ from pghc.explore._model.values import Column
 
 
 def check_form(names: Collection[str]) -> None:
-    """Needs no schema. Raises `BadInput`."""
+    """Refuse a name without a dot, which cannot be a column. Needs no schema. Raises `BadInput`."""
     for name in names:
         if "." not in name:
             raise BadInput(f"`ignore` has {name!r}, which is not a column", "Write TABLE.COLUMN.")
@@ -19,8 +19,10 @@ def check_form(names: Collection[str]) -> None:
 
 def ignored_in(names: Collection[str], schema: Schema) -> frozenset[Column]:
     """The columns of names such as ``users.last_login`` and ``auth.users.last_login``. Raises `BadInput`."""
+    if not names:
+        return frozenset()
     known: dict[str, set[Column]] = {}
-    for table in schema.tables.values() if names else ():
+    for table in schema.tables.values():
         for namespace, relation in schema.aliases[table.name]:
             is_qualified = table.name.replace('"', "").startswith(f"{namespace}.")  # then the short name means another
             for column in table.fields:

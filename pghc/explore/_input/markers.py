@@ -43,6 +43,7 @@ def sections(text: str, file: str) -> Iterator[tuple[str, str]]:
 
 
 def _is_closed(text: str) -> bool:
+    """Whether the text ends outside all strings, block comments and parentheses."""
     try:
         shapes = "".join(statement.shape for statement in split(text, ""))
     except BadInput:
@@ -100,7 +101,10 @@ def check_unread(files: Iterable[Path]) -> None:
 
 
 def _looks_like_a_marker(word: str, rest: str) -> bool:
-    """``name buy`` and ``ordered = yes`` do. ``name, email``, ``name of the buyer`` and ``ordered by price`` do not."""
+    """Whether a comment's first word and its rest look like a marker, and not like prose.
+
+    ``name buy`` and ``ordered = yes`` do. ``name, email``, ``name of the buyer`` and ``ordered by price`` do not.
+    """
     if rest.lstrip().startswith((":", "=")):
         return True
     words = re.findall(r"[\w-]*\w", rest.lower())

@@ -42,7 +42,7 @@ class Input:
     paths: tuple[Path, ...] = ()
 
     def only(self, names: Collection[str]) -> Input:
-        """With these transactions, or with all if there are no names. Raises `BadInput`."""
+        """The input with only these transactions, or with all if there are no names. Raises `BadInput`."""
         known = [transaction.name for transaction in self.transactions]
         wanted = [names] if isinstance(names, str) else list(names) or known
         for name in wanted:
@@ -53,7 +53,10 @@ class Input:
 
 
 def read(sources: Sequence[Source], ordered: Collection[str] = (), options: ExploreSettings | None = None) -> Input:
-    """``options`` are added to the settings of a TOML file among the sources. Raises `BadInput`."""
+    """Read the schema, the transactions and the settings from the user's sources.
+
+    ``options`` are added to the settings of a TOML file among the sources. Raises `BadInput`.
+    """
     reader = _SourceSorter()
     for source in sources:
         reader.add(source)
@@ -108,6 +111,7 @@ class _SourceSorter:
         self.schema.append(script)
 
     def _schema_of_file(self, path: Path) -> str:
+        """Keep the settings or the transactions of a file, and return its schema."""
         text = text_of(path).removeprefix("\ufeff")
         if config.is_toml(path, text):
             self.settings.append(config.from_toml(path, text))

@@ -173,7 +173,7 @@ class Relation(NamedTuple):
         return next((key for key in self.keys if key.is_identity), None)
 
     def row(self, image: str) -> TableRow:
-        """The row in Postgres' text for a record of this table."""
+        """Parse Postgres' text for a record of this table."""
         values: list[str | None] = []
         for text, name in zip(_FIELD.findall(image[1:-1] + ","), self.record, strict=True):
             if name is None:
@@ -186,8 +186,9 @@ class Relation(NamedTuple):
 
 
 class Catalog:
-    """That of a database in which ``regions.sql`` has run. An oid means the same in all its copies.
+    """The user's tables and sequences, read from a database in which ``regions.sql`` has run.
 
+    An oid means the same in all copies of that database.
     ``names``: of tables and sequences. ``strides``: for each sequence, the distance between two of its ranges.
     """
 
@@ -217,12 +218,14 @@ class Catalog:
         return sorted(name for name, table in self.by_name.items() if table.lacks_identity and table.table.is_logged)
 
     def named(self, oids: Iterable[int]) -> frozenset[str]:
-        """The user's tables and sequences among them."""
+        """The names of the user's tables and sequences among these oids."""
         return frozenset(self.names[oid] for oid in oids if oid in self.names)
 
     def column(self, oid: int, number: int) -> Column | None:
-        """None unless it is a stored column of one of the user's tables."""
-        for name, attribute in self.relations[oid].attributes.items() if oid in self.relations else ():
+        """The column with this number in a table. None unless it is a stored column of one of the user's tables."""
+        if oid not in self.relations:
+            return None
+        for name, attribute in self.relations[oid].attributes.items():
             if attribute.number == number:
                 return Column(self.names[oid], name)
         return None

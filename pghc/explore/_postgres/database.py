@@ -38,7 +38,10 @@ _SET_POSITIONS = "select setval(unnest(%s::text[])::regclass, unnest(%s::bigint[
 
 
 class Commit(NamedTuple):
-    """``began``: the transaction's now(). ``ended``: the moment of its last write."""
+    """The changes of one committed transaction.
+
+    ``began``: the transaction's now(). ``ended``: the moment of its last write.
+    """
 
     began: int
     ended: int
@@ -70,7 +73,7 @@ class ScratchDatabase:
         admin.execute("select pg_replication_origin_session_setup(%s)", [name])
 
     def load(self, start: StartState) -> None:
-        """Take this state."""
+        """Reset the rows and the sequences to a start state."""
         if start.changes and list(start.changes) == net_in_order(self._changes):
             self.admin.execute("delete from _explore.marker")
         else:
@@ -105,7 +108,7 @@ class ScratchDatabase:
             self.drawn.update(position.sequence for position in positions)
 
     def read_commits(self, writer: str) -> list[Commit]:
-        """Those since the last call, which are also added to `state`. ``writer``: their cause, for a message."""
+        """Read the commits since the last call, and add them to `state`. ``writer``: their cause, for a message."""
         commits: dict[str, Commit] = {}
         changes: list[Change] = []
         entries = self.admin.execute(_ENTRIES, [self.last_entry, 2 * MOST_ROWS + 1])
@@ -125,6 +128,7 @@ class ScratchDatabase:
         return tuple(chain.from_iterable(commit.changes for commit in self.read_commits(writer)))
 
     def skip_commits(self) -> None:
+        """Let `read_commits` ignore all commits so far."""
         ((self.last_entry,),) = self.admin.execute("select coalesce(max(number), 0) from _explore.log")
 
     def arrange(self, *, all_tables: bool = False) -> None:

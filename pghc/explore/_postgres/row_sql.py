@@ -94,12 +94,16 @@ def delete(relation: Relation, where: Sql) -> Sql:
 
 
 def truncate(relations: Sequence[Relation]) -> Sql:
-    """The other database has also truncated the tables that refer to these."""
+    """The statement that empties these tables, with CASCADE.
+
+    The other database has also truncated the tables that refer to these.
+    """
     tables = ", ".join(f"only {relation.quoted}" for relation in relations)
     return Sql(f"truncate {tables} cascade")
 
 
 def at(ctid: str) -> Sql:
+    """The condition for the row with this ctid."""
     return Sql("ctid = $1[1]::tid", [ctid])
 
 
@@ -121,7 +125,10 @@ def _repetition(relation: Relation, write: RowChange) -> Sql:
 
 
 def _one_with(relation: Relation, row: Mapping[str, Value]) -> Sql:
-    """Some types have no equality, and a table without a key may hold equal rows."""
+    """The condition that finds one row with these values.
+
+    Some types have no equality, and a table without a key may hold equal rows.
+    """
     conditions = []
     for name, (column, parameter) in zip(row, _parameters(relation, row).items(), strict=True):
         if name in relation.table.key:  # lets Postgres use the index
@@ -133,13 +140,14 @@ def _one_with(relation: Relation, row: Mapping[str, Value]) -> Sql:
 
 
 def _parameters(relation: Relation, names: Iterable[str], after: int = 0) -> dict[str, str]:
-    """By the quoted name of each column."""
+    """The typed placeholder for each column's value, by the column's quoted name."""
     attributes = [relation.attributes[name] for name in names]
     return {column.quoted: f"$1[{position}]::{column.type}" for position, column in enumerate(attributes, after + 1)}
 
 
 @contextmanager
 def _loosened(admin: BoundedConnection, relations: Sequence[Relation]) -> Iterator[None]:
+    """Let any row in and out of these tables, and stop their triggers, until the block ends."""
     Sql("".join(relation.loosen for relation in relations)).run(admin)
     yield
     Sql("".join(relation.restore for relation in relations)).run(admin)

@@ -58,7 +58,10 @@ SETTINGS = {
 
 @dataclass(frozen=True)
 class ScratchServer:
-    """It listens on a socket in ``folder``, which other users cannot enter. Every connection needs a password."""
+    """The address, the files and the password of a scratch Postgres.
+
+    It listens on a socket in ``folder``, which other users cannot enter. Every connection needs a password.
+    """
 
     folder: Path
     programs: Path
@@ -105,6 +108,7 @@ def free_port() -> int:
 
 
 def remove(folder: Path) -> None:
+    """End the server in this folder, free its shared memory, and delete the folder."""
     processes.sweep(folder)
     processes.forget_shared_memory(folder / "data")
     shutil.rmtree(folder, ignore_errors=True)

@@ -13,7 +13,7 @@ _MESSAGE = re.compile(r"^\[(.*?)\] ([A-Z]+):  (.*(?:\n\t.*)*)(?:\n\[\1\] DETAIL:
 
 
 class LogMessage(NamedTuple):
-    """``process``: its kind, such as "client backend"."""
+    """One message of the server's log. ``process``: the kind of its process, such as "client backend"."""
 
     process: str
     level: str

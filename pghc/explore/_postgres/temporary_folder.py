@@ -14,7 +14,10 @@ from pghc._host.guard import Guard
 
 @contextmanager
 def guarded_folder(prefix: str, parent: str | None, module: str, remove: Callable[[Path], None]) -> Iterator[Path]:
-    """``remove`` ends the folder's processes and deletes it. If we are killed, ``python -m MODULE FOLDER`` does so."""
+    """A new temporary folder that is removed at the end of the block.
+
+    ``remove`` ends the folder's processes and deletes it. If we are killed, ``python -m MODULE FOLDER`` does so.
+    """
     folder = Path(tempfile.mkdtemp(prefix=prefix, dir=parent)).resolve()
     try:
         variables = [f"{name}={value}" for name, value in environments.python_environment().items()]

@@ -43,7 +43,7 @@ class Fails(Exception):
 
 
 class ArrivingTransaction:
-    """One transaction in one region. ``losses`` grows with each write."""
+    """Applies one transaction in one region, by a product's rules. ``losses`` grows with each write."""
 
     def __init__(self, admin: BoundedConnection, catalog: Catalog, rules: ProductRules, arriving: Arriving) -> None:
         self.losses: list[Loss] = []
@@ -53,7 +53,7 @@ class ArrivingTransaction:
         self._arriving = arriving
 
     def apply(self, write: RowChange) -> None:
-        """Raises `Fails`, or Postgres' error for a constraint or a trigger."""
+        """Apply one write. Raises `Fails`, or Postgres' error for a constraint or a trigger."""
         relation = self._catalog.relations[write.relation]
         if write.kind == "insert":
             self._insert(relation, write)
@@ -112,7 +112,10 @@ class ArrivingTransaction:
         return keys
 
     def _check_deferrable_keys(self, relation: Relation, write: RowChange) -> None:
-        """Postgres checks these with a trigger, which does not fire in a replica."""
+        """Raise `Fails` for a duplicate in a deferrable key, if the product does so.
+
+        Postgres checks these keys with a trigger, which does not fire in a replica.
+        """
         if self._rules.duplicate_in_deferrable_key == "fails":
             for key in relation.keys:
                 if key.is_deferrable and len(self._find(relation, key, write.new)) > 1:
@@ -122,7 +125,10 @@ class ArrivingTransaction:
     # What is lost
 
     def _note_overwritten(self, write: RowChange, local: Local) -> None:
-        """An update or a delete is meant to replace the version that it has seen. An insert expects no row at all."""
+        """Record a loss if the write replaces a row that it did not expect.
+
+        An update or a delete is meant to replace the version that it has seen. An insert expects no row at all.
+        """
         is_unseen = local.writer is not None and local.writer not in self._arriving.seen
         if is_unseen or write.kind == "insert":
             self.losses.append(Loss("overwritten", local.row, write.kind, local.writer))

@@ -30,7 +30,7 @@ class ArrivedWrites(NamedTuple):
 
 
 def reasons(product: Product, seen: ArrivedWrites) -> Iterator[str]:
-    """Each reason is a clause that can follow "because"."""
+    """Why the real product may treat these writes differently. Each reason is a clause that can follow "because"."""
     yield from _of_all_products(product, seen)
     for gap in product.gaps:
         if _is_met(gap, seen):

@@ -107,7 +107,7 @@ class Emulation:
         return Delivery(losses=(loss,), unmatched=unmatched)
 
     def drain(self, schedule: Schedule, blocked: Step, under_way: Sequence[Step]) -> None:
-        """Nothing waits in the server."""
+        """Do nothing, because no transaction waits in the server."""
 
     def _commit(self, database: ScratchDatabase, number: int, arrival: ArrivingTransaction) -> _FailedWrite | None:
         """Apply all writes of a transaction, or none of them."""
@@ -129,7 +129,10 @@ class Emulation:
 
     @contextmanager
     def _only_the_products_triggers(self, admin: BoundedConnection, writes: Sequence[RowChange]) -> Iterator[None]:
-        """SQL would also fire rules, and triggers per statement or per column. A rollback enables them again."""
+        """Disable the triggers and rules that the product would not fire, until the block ends.
+
+        SQL would also fire rules, and triggers per statement or per column. A rollback enables them again.
+        """
         hooks: list[tuple[Relation, Hook]] = []
         for oid in {write.relation for write in writes}:
             target = self._catalog.relations[oid]
@@ -147,6 +150,7 @@ class Emulation:
     def _gaps(
         self, arriving: Arriving, losses: Sequence[Loss], failure: _FailedWrite | None, changes: Sequence[Change]
     ) -> Iterator[str]:
+        """The reasons why the real product may treat this arrival differently."""
         kinds: dict[int, set[str]] = {}
         for write in arriving.writes:
             kinds.setdefault(write.relation, set()).add(write.kind)

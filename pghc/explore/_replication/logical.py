@@ -64,7 +64,7 @@ class Subscriptions:
         self._log = ServerLog(self._server.log)
 
     def send(self, step: Step) -> None:
-        """Postgres sends it."""
+        """Do nothing, because Postgres itself sends the transaction."""
 
     def deliver(self, step: Step, schedule: Schedule, effects: Mapping[int, Effect]) -> Delivery:
         return Delivery() if self._let_in(step) else Delivery(self._refusal(step, effects[step.transaction]))
@@ -79,6 +79,7 @@ class Subscriptions:
             _skip_all(self._regions[target], _name(source, target))
 
     def _let_in(self, step: Step) -> bool:
+        """Open the gate for an arriving transaction. Returns whether Postgres has applied it."""
         database = self._regions[step.region]
         ((is_applied,),) = database.admin.execute("select _explore.let_in(%s)", [step.transaction])
         database.read_changes("a replicated transaction")

@@ -62,7 +62,7 @@ class Site:
 def new_sites(
     scratch: Scratch, catalog: Catalog, suffix: str = "", workbench: Workbench | None = None
 ) -> Iterator[list[Site]]:
-    """One for the serial orders, and one for each region. ``suffix`` sets their names apart from earlier ones."""
+    """One site for the serial orders, and one for each region. ``suffix`` sets their names apart from earlier ones."""
     with ExitStack() as stack:
         yield [Site(name + suffix, scratch, catalog, workbench, stack) for name in ("alone", *REGIONS)]
 
@@ -71,7 +71,7 @@ def new_sites(
 def connected(
     scratch: Scratch, catalog: Catalog, sites: Sequence[Site], replication: str
 ) -> Iterator[ReplicatedRegions]:
-    """The regions replicate to each other until the block ends. Raises `ClusterError`."""
+    """Let the regions replicate to each other until the block ends. Raises `ClusterError`."""
     databases = [site.database for site in sites[1:]]
     linked: AbstractContextManager[Links]
     if replication == POSTGRES:
@@ -83,6 +83,8 @@ def connected(
 
 
 class ReplicatedRegions:
+    """Plays schedules on the linked regions, and serial orders on a database that stands alone."""
+
     def __init__(self, log: Path, catalog: Catalog, sites: Sequence[Site], replication: str, links: Links) -> None:
         self.catalog = catalog
         self.replication = replication
@@ -148,7 +150,7 @@ class ReplicatedRegions:
 
     @contextmanager
     def watching(self, transactions: Sequence[Transaction], tables: Iterable[str]) -> Iterator[bool]:
-        """In this block, the read sets of serial runs have the rows of these tables. Yields whether any can have."""
+        """Record which rows of these tables the block's serial runs read. Yields whether any table can be watched."""
         executors = set(map(self._alone.executor_of, transactions))
         with read_sets.watching(executors, self.catalog, tables) as self._watched:
             try:

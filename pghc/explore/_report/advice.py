@@ -26,14 +26,14 @@ CAUSAL = "Causal order is enough: every region must apply each transaction after
 
 
 class Advice(NamedTuple):
-    """``why`` the run goes wrong, and a ``change`` of the design that needs no order. There may be no such change."""
+    """The reason why a run goes wrong, and a ``change`` of the design that needs no order, if there is one."""
 
     why: str
     change: str = ""
 
 
 def for_cause(cause: RootCause) -> tuple[str, str]:
-    """Its reason and its cure."""
+    """The reason and the cure of a cause, in words."""
     is_collision = cause.kind is AnomalyKind.SEQUENCE
     why, change = _for_sequences(cause.subjects) if is_collision else _for_anomaly(cause.anomaly, cause.told_with)
     if cause.anomaly.variant is Variant.COUNTER and cause.findings["causal"] == "unserial" != cause.findings["plain"]:
@@ -49,6 +49,7 @@ def for_cause(cause: RootCause) -> tuple[str, str]:
 
 
 def for_group(result: GroupResult) -> list[str]:
+    """The sentences that say what to do about a group's findings."""
     outcome, sentences = result.worst("marked"), []
     if result.is_unproven and not result.has_anomalies:
         sentences = ["The runs have not tested this pair in full. Order it, or complete a run with rows for both."]

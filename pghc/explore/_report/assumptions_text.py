@@ -74,7 +74,10 @@ def plan_of(summary: Summary) -> Plan:
 
 
 def sentences(summary: Summary, *, everything: bool) -> list[str]:
-    """Each names something. In short, they leave out the pairs within one group, which its order protects."""
+    """The plan's assumptions that name something, as sentences.
+
+    Without ``everything``, they leave out the pairs within one group, which its order protects.
+    """
     premises = [premise for premise in summary.premises if premise.kind is not Assumed.SEARCH]
     if everything:
         return [text_of(premise, None) for premise in premises]

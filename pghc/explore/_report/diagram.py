@@ -13,7 +13,7 @@ LONGEST_LABEL = 18
 
 
 def space_time(schedule: Schedule, steps: Sequence[Step], labels: Sequence[str], wrong: Sequence[Step]) -> str:
-    """One line per region, on which time runs to the right. The ``wrong`` steps are red."""
+    """An SVG figure with one line per region, on which time runs to the right. The ``wrong`` steps are red."""
     width, height = LEFT + COLUMN * len(steps) + COLUMN // 2, 2 * TOP + ROW * (len(REGIONS) - 1)
     at = {step: (LEFT + COLUMN // 2 + COLUMN * index, TOP + ROW * step.region) for index, step in enumerate(steps)}
     lines, dots = [], []

@@ -84,7 +84,7 @@ def html_page(summary: Summary, origin: ReportOrigin | None) -> str:
 
 
 def html_fragment(summary: Summary) -> str:
-    """A notebook shows what a terminal shows first. The rest is folded."""
+    """The report for a notebook. It shows what a terminal shows first, and the rest is folded."""
     page = Page(summary)
     if page.is_large:
         top = _verdict(summary) + _table(overview_rows(summary))
@@ -179,10 +179,11 @@ def _spans(spans: Line) -> str:
 
 
 def _with_code(text: str) -> str:
+    """The text as HTML, with each part between backticks as code."""
     return re.sub(r"`([^`\n]+)`", r"<code>\1</code>", escape(text))
 
 
 def _without_password(summary: Summary, html: str) -> str:
-    """An application may have stored its settings in a row."""
+    """Mask the database's password, because an application may have stored its settings in a row."""
     password = summary.surveys[0].evidence.observations.password
     return html.replace(password, "PASSWORD") if password else html

@@ -18,7 +18,7 @@ Json = dict[str, Any]
 
 
 def as_json(summary: Summary, *, replays: bool = False) -> Json:
-    """``replays``: each case and cause with a story also gets its replay."""
+    """The report as a JSON object. ``replays``: each case and cause with a story also gets its replay."""
     replications: Json = {}
     for replication, alone in summary.by_replication.items():
         product = PRODUCTS.get(replication)

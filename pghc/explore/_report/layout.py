@@ -18,7 +18,7 @@ Line = list[TextSpan]
 
 
 class Paragraph(NamedTuple):
-    """``is_prose``: its lines may be wrapped, unlike those of a table or of code."""
+    """A block of a report's lines. ``is_prose``: its lines may be wrapped, unlike those of a table or of code."""
 
     lines: Sequence[Line]
     is_prose: bool = True
@@ -46,9 +46,11 @@ def tag(name: str) -> str:
 
 def aligned(rows: Sequence[Line]) -> list[Line]:
     """A table whose first row is its heading. Empty if it has no other row."""
+    if len(rows) == 1:
+        return []
     widths = [max(len(cell.text) for cell in column) + 3 for column in zip(*rows, strict=True)]
     widths[-1] = 0
     lines = []
-    for row in rows if len(rows) > 1 else ():
+    for row in rows:
         lines.append([TextSpan(text.ljust(width), role) for (text, role), width in zip(row, widths, strict=True)])
     return lines

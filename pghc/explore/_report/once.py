@@ -13,7 +13,10 @@ from pghc.explore._wording import printable
 
 
 class FirstLook(NamedTuple):
-    """``effects``: for each operation, what it has done, or why it cannot be explored."""
+    """The report of ``--once``, in which each operation has run alone.
+
+    ``effects``: for each operation, what it has done, or why it cannot be explored.
+    """
 
     effects: Mapping[str, Effect | BadInput]
     keyless: Sequence[str]

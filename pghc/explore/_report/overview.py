@@ -37,17 +37,22 @@ def verdict_of(summary: Summary) -> str:
 
 
 def finding_line(trial: PlayedGroup, finding: Finding) -> str:
-    """For a finding that has just become known."""
+    """The line that announces a finding as soon as it is known."""
     product = "" if trial.replication == POSTGRES else f" with {title_of(trial.replication)}"
     sequences = " (with shared sequences)" if trial.shares_numbers else ""
     return f"Found: {title(trial.names)}{sequences}: {WORDS[finding]}{product}"
 
 
 def overview_rows(summary: Summary) -> list[Line]:
-    """With a heading. The causes are in order already, so a table's first is its worst."""
+    """A heading, and one row per table with an open cause.
+
+    The causes are in order already, so a table's first is its worst.
+    """
     by_table: dict[str, list[RootCause]] = defaultdict(list)
     for cause in summary.causes:
-        for table in dict.fromkeys(_tables(cause)) if cause.is_open else ():
+        if not cause.is_open:
+            continue
+        for table in dict.fromkeys(_tables(cause)):
             by_table[table].append(cause)
     rows = [list(map(TextSpan, ["table", "worst finding", "pairs", "causes"]))]
     for table, causes in by_table.items():

@@ -31,6 +31,7 @@ def plan_paragraph(summary: Summary, *, everything: bool) -> Paragraph:
 
 
 def _placement(summary: Summary) -> Iterator[Line]:
+    """The lines that say where each operation may run, and what no plan cures."""
     plan = summary.plan
     if summary.why_incomplete:
         yield line("  The run is incomplete, so no operation is known to be safe without order.")

@@ -39,7 +39,11 @@ class Hold(NamedTuple):
 
 @dataclass(frozen=True)
 class Replay:
-    """``steps``: those of the story. ``regions``: those whose rows it prints. ``ranges``: as for `Regions.play`."""
+    """Writes the Python that repeats a story on the lab's regions.
+
+    ``steps``: those of the story. ``regions``: those whose rows it prints.
+    ``ranges``: as for `ReplicatedRegions.play`.
+    """
 
     run: PlayedRun
     steps: Sequence[Step]
@@ -50,7 +54,7 @@ class Replay:
     start: StartState = FIRST_ROWS
 
     def source(self) -> str:
-        """Raises `BadInput` if the lab cannot repeat the story."""
+        """The replay as Python code. Raises `BadInput` if the lab cannot repeat the story."""
         if self.replication != POSTGRES:
             raise _refusal(f"they run Postgres' own replication, not {title_of(self.replication)}")
         if any(transaction.operation for transaction in (*self.transactions, *self.start.path)):
@@ -82,6 +86,7 @@ class Replay:
         return "\n".join(lines) + "\n"
 
     def _way_to_the_start(self) -> Iterator[str]:
+        """The code that brings all regions to the start state."""
         db = f'db["{REGIONS[0]}"]'
         for transaction, steps in groupby(self.start.path):
             yield f"for _ in range({len(list(steps))}):"

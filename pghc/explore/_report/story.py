@@ -144,10 +144,14 @@ class _Steps:
         return loss.kind == "discarded" or not self._tables or loss.row.table.name in self._tables
 
     def _rival(self, loss: Loss) -> str:
+        """The name of the other writer in a conflict."""
         return "the local row" if loss.rival is None else self._labels[loss.rival]
 
     def _commit_order(self, step: Step) -> str:
-        """Under last-writer-wins, the order of the commits decides. The steps are listed in that order."""
+        """The remark that this step commits first, or an empty text.
+
+        Under last-writer-wins, the order of the commits decides. The steps are listed in that order.
+        """
         schedule = self._run.schedule
         running = [other for other in self._steps if schedule.runs(other)]
         is_first = step == running[0] and len(running) > 1
@@ -175,6 +179,7 @@ class _Steps:
         return ""
 
     def _nothing(self, step: Step) -> str:
+        """The words for a step that changes none of the values that the story shows."""
         if self._raw.before(step) == self._raw.states[step]:
             return "no row changes"
         written = only(self._tables, net(self._run.effects[step.transaction].changes))

@@ -28,6 +28,8 @@ class _OtherAnswer(NamedTuple):
 
 
 class StoryEnding:
+    """Words the last lines of a story, which compare the regions with one database."""
+
     def __init__(self, example: Counterexample) -> None:
         trial, verdict, _, self._wrong, self._tables = example
         self._example, self._labels, self._replication = example, trial.labels, trial.replication
@@ -154,6 +156,7 @@ class StoryEnding:
         return shown if shown[0] != shown[1] else states
 
     def _with_other_answers(self, runs: Sequence[PlayedRun]) -> list[int]:
+        """The numbers of the transactions whose answers differ between these runs."""
         numbers = []
         for number in range(len(self._labels)):
             answers = {run.answers.get(number) for run in runs}

@@ -26,7 +26,7 @@ _Why = Literal["inherited", "incomplete", "untested", "ranged", "safe"]
 
 
 class FindingsTable:
-    """``everything``: a row for every pair, also for the safe ones."""
+    """The table of pairs and their findings. ``everything``: a row for every pair, also for the safe ones."""
 
     def __init__(self, summary: Summary, *, everything: bool = False) -> None:
         self._summary = summary
@@ -90,7 +90,10 @@ class FindingsTable:
         return rows
 
     def _is_notable(self, key: _Key) -> bool:
-        """A case with a finding has a row, unless it is a triple that only repeats the findings of its pairs."""
+        """Whether a case gets a row even without ``everything``.
+
+        A case with a finding has a row, unless it is a triple that only repeats the findings of its pairs.
+        """
         transactions, is_collision = key
         if is_collision or self._is_one_group:
             return True

@@ -44,7 +44,10 @@ def scope_of(transactions: Sequence[Transaction], *, together: bool, triples: bo
 
 
 class Page:
-    """``everything``: every pair has a row, and every unsafe one its story. ``replays``: each story as Python, too."""
+    """Lays out a summary as the paragraphs of the text report.
+
+    ``everything``: every pair has a row, and every unsafe one its story. ``replays``: each story as Python, too.
+    """
 
     def __init__(self, summary: Summary, *, everything: bool = False, replays: bool = False) -> None:
         self.table = FindingsTable(summary, everything=everything)
@@ -162,7 +165,7 @@ class Page:
     # Warnings, entries of [accept] and notes
 
     def _warnings(self) -> Iterator[Line]:
-        """Many warnings of one kind stand once, under a name that accepts them all."""
+        """The lines of the open warnings. Many warnings of one kind stand once, under a name that accepts them all."""
         alike: dict[Hashable, list[Caveat]] = {}
         for warning in self._summary.open_warnings:
             alike.setdefault((warning.kind, warning.sign), []).append(warning)
@@ -210,6 +213,7 @@ class Page:
                 yield f"{product.title} {product.version} is emulated on stock Postgres. We assume {settings}."
 
     def _scope(self) -> str:
+        """The sentences that say what has run."""
         summary = self._summary
         replications = []
         for replication in summary.by_replication:

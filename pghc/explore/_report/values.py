@@ -86,7 +86,10 @@ def some_fields(fields: Iterable[str | Field]) -> str:
 
 
 def text_of(value: Value, where: Field | None = None, *, briefly: bool = False) -> str:
-    """``briefly``: with only the ends of each UUID, and only the time of day of each exact time."""
+    """A value as text, with each symbol in angle brackets.
+
+    ``briefly``: with only the ends of each UUID, and only the time of day of each exact time.
+    """
     text = ""
     for part in parts_of(value):
         if isinstance(part, Symbol):
@@ -97,7 +100,7 @@ def text_of(value: Value, where: Field | None = None, *, briefly: bool = False) 
 
 
 def _symbol(symbol: Symbol, where: Field | None) -> str:
-    """In its own field, a new value need not repeat that field."""
+    """The words for a symbol, such as "uuid of buy". In its own field, a new value need not repeat that field."""
     if isinstance(symbol, Fresh):
         kind = "uuid" if isinstance(symbol, NewUuid) else "random"
         origin = "" if symbol.field == where else f" {symbol.field}"
@@ -147,7 +150,7 @@ def other_answer(given: Answer, other: Answer) -> str:
 
 
 def contrast(states: Sequence[State], *, briefly: bool = False) -> list[str]:
-    """For each state, its version of the rows in which the states differ. All are empty if the states are equal.
+    """Describe each state's version of the rows in which the states differ. All are empty if the states are equal.
 
     ``briefly``: if they differ only in the values of one row, give those values without the row's name.
     """
@@ -171,7 +174,7 @@ def contrast(states: Sequence[State], *, briefly: bool = False) -> list[str]:
 
 
 def _but(present: Sequence[str], missing: Sequence[str]) -> str:
-    """As in "review (id=7), but no item (id=2)"."""
+    """Join the present and the missing rows, as in "review (id=7), but no item (id=2)"."""
     return ", but ".join(_some(part, " and ") for part in (present, missing) if part)
 
 
@@ -194,7 +197,7 @@ def _versions_of_one_row(states: Sequence[State]) -> list[TableRow]:
 
 
 def _copies(states: Sequence[State], versions: Sequence[TableRow]) -> list[dict[TableRow, int]]:
-    """For each state, how many copies of each version it holds. A version that a state removes was there at first."""
+    """How many copies of each version each state holds. A version that a state removes was there at first."""
     counts = [dict(state) for state in states]
     copies: list[dict[TableRow, int]] = [{} for _ in states]
     for row in versions:
@@ -271,6 +274,7 @@ def _value(value: Value, where: Field, briefly: bool) -> str:
 
 
 def _some(phrases: Sequence[str], separator: str = "; ") -> str:
+    """Join the first few phrases, and count the rest."""
     shown = list(phrases[:SHOWN_ROWS])
     if len(phrases) > SHOWN_ROWS:
         more = f"{len(phrases) - SHOWN_ROWS:,} more"

@@ -57,7 +57,10 @@ def opened(settings: ExploreSettings, scratch: Scratch) -> Iterator[Application]
 
 
 class Application:
-    """All methods raise `BadInput`, with the output of the command and of the server."""
+    """Runs the user's commands and functions against the scratch server.
+
+    All methods raise `BadInput`, with the output of the command and of the server.
+    """
 
     def __init__(self, settings: ExploreSettings, scratch: Scratch, folder: Folder) -> None:
         self.settings = settings
@@ -108,14 +111,14 @@ class Application:
         return replace(effect, answer=effect.answer.rewritten(self._without_password))
 
     def check_server(self, what: str, effect: Effect) -> None:
-        """Raises `Crashed`. ``what``: the operation that has just had this effect."""
+        """Raise `Crashed` if the server has died. ``what``: the operation that has just had this effect."""
         if self._server:
             is_dying = effect.failed and not _accepts(self._port)  # its client learns of a crash before we do
             if self._server.exit_code(self.timeout if is_dying else 0):  # a daemon's command ends with 0
                 raise Crashed(f"the server of `serve` has ended during {what}", f"Correct the server.{self.outputs()}")
 
     def _without_password(self, _: Field, value: Value) -> Value:
-        """An error page may show the application's settings."""
+        """Mask the database's password, because an error page may show the application's settings."""
         return value.replace(self.variables["PGPASSWORD"], "PASSWORD") if isinstance(value, str) else value
 
     def start_server(self) -> None:
@@ -171,12 +174,14 @@ class Application:
         return text.replace(self.variables["PGPASSWORD"], "PASSWORD")
 
     def refusal(self, what: str, remedy: str) -> BadInput:
+        """An error whose remedy ends with the last output of the command and of the server."""
         outputs = self.outputs()
         if "keyword argument 'sslmode'" in what + remedy + outputs:
             remedy = _FOR_ASYNCPG
         return BadInput(what, remedy + outputs)
 
     def _shell(self, what: str, text: str, seconds: float, more: dict[str, str], most_bytes: int | None) -> int:
+        """Run a shell command with ``more`` variables, and return its exit code."""
         self._command = command = ShellCommand(
             text, self._folder, self.settings.folder, self.variables | more, "command"
         )
@@ -210,7 +215,10 @@ class Application:
             raise BadInput(f"{what} {error.args[0]}", error.args[1]) from None
 
     def _called(self, name: str, function: Callable[..., object], client: int) -> Effect:
-        """The answer is read here, because an ORM may send its query only then."""
+        """Run an operation that is a function, and return what its client gets.
+
+        The answer is read here, because an ORM may send its query only then.
+        """
         before = random.getstate()
         try:
             answer, failed = answers.of_value(self._call(function, client)), False

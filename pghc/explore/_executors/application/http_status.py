@@ -21,7 +21,10 @@ _USERS_FILES = (
 
 
 class Curl:
-    """With its ``variables``, curl saves the headers of each response in ``folder``. Nothing else changes."""
+    """Records the HTTP status that the user's curl commands get.
+
+    With its ``variables``, curl saves the headers of each response in ``folder``. Nothing else changes.
+    """
 
     def __init__(self, folder: Path, users_variables: Mapping[str, str]) -> None:
         self.variables = {"CURL_HOME": str(folder)}

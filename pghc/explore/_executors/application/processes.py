@@ -66,7 +66,7 @@ class ShellCommand:
         *,
         has_input: bool = False,
     ) -> None:
-        """``has_input``: its standard input stays open. Some servers end with their input."""
+        """Start the command. ``has_input``: its standard input stays open. Some servers end with their input."""
         self._folder = folder
         self._output, self._errors = folder.path / f"{name}.out", folder.path / f"{name}.err"
         self._output.unlink(missing_ok=True)  # a child of an earlier command may still write to it
@@ -89,7 +89,7 @@ class ShellCommand:
         self._waiter.start()
 
     def exit_code(self, seconds: float = 0) -> int | None:
-        """None if the command still runs after so many seconds."""
+        """Wait up to ``seconds`` for the command's exit code. None if it still runs."""
         self._waiter.join(seconds)
         return self._popen.returncode
 
@@ -117,7 +117,7 @@ class ShellCommand:
         self.forget()
 
     def forget(self) -> None:
-        """The command has ended, so its process id may soon be another program's."""
+        """Stop tracking a command that has ended, because its process id may soon be another program's."""
         try:
             os.killpg(self._popen.pid, 0)
         except OSError:  # no child is left in its group
@@ -132,6 +132,7 @@ def _last_lines(file: Path) -> list[str]:
 
 
 def _remove(folder: Folder) -> None:
+    """End the folder's commands, and delete it."""
     sessions = set()
     for note in folder.running.glob("*"):
         pid, began = note.name.split()

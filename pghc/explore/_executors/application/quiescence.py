@@ -40,7 +40,10 @@ _HELD = f"""
 
 
 def wait_until_idle(admin: BoundedConnection, application: Application, after: str) -> None:
-    """A server may still work after it has answered. ``after``: the last command, for a message. Raises `BadInput`."""
+    """Wait until no connection of the application is busy.
+
+    A server may still work after it has answered. ``after``: the last command, for a message. Raises `BadInput`.
+    """
     deadline = time.monotonic() + application.timeout
     while busy := admin.execute(_BUSY).fetchone():
         if time.monotonic() > deadline:
@@ -56,18 +59,22 @@ def held_tables(admin: BoundedConnection) -> list[int]:
 
 
 def end_all(admin: BoundedConnection) -> None:
+    """Terminate all database connections of the application."""
     admin.execute(f"select pg_terminate_backend(pid, 10000) from pg_stat_activity where {_OF_THE_APPLICATION}")
 
 
 class _Rest(NamedTuple):
-    """A run gets up to ``seconds`` to reach the ``goal``."""
+    """The work that a branch does after its answer. A run gets up to ``seconds`` to reach the ``goal``."""
 
     goal: Uses
     seconds: float
 
 
 class BackgroundWork:
-    """Runs count as one branch if they begin alike, and have used each table equally often at their answer."""
+    """Learns how much each branch of an operation does after its answer, and waits for that work.
+
+    Runs count as one branch if they begin alike, and have used each table equally often at their answer.
+    """
 
     def __init__(self) -> None:
         self._rests: dict[Hashable, _Rest] = {}
@@ -86,6 +93,7 @@ class BackgroundWork:
 
 
 def _watch(uses: Uses, measure: Callable[[], Uses]) -> _Rest:
+    """Measure a new branch until its work pauses, to learn what its later runs must wait for."""
     answered = latest = time.monotonic()
     while time.monotonic() < latest + WATCH_SECONDS:
         if latest > answered + LONGEST_WATCH_SECONDS:

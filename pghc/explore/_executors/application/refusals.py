@@ -24,7 +24,7 @@ _NO_REPLICA_IDENTITY = "because it does not have a replica identity"
 
 
 class ApplicationGuard:
-    """All methods raise `BadInput`."""
+    """Detects work of the application that Postgres would not replicate. All methods raise `BadInput`."""
 
     def __init__(self, admin: BoundedConnection, application: Application, catalog: Catalog) -> None:
         self._catalog = catalog
@@ -34,7 +34,7 @@ class ApplicationGuard:
         ((self._ddl, self._large_objects),) = admin.execute(_UNREPLICATED)
 
     def check(self, what: str, seen: LoggedActivity) -> None:
-        """``what``: the operation that has just run."""
+        """Refuse the operation that has just run, if no region could repeat its work. ``what``: that operation."""
         ((ddl, large_objects),) = self._admin.execute(_UNREPLICATED)
         uses = {
             Unreplicated.DDL: ddl != self._ddl,
@@ -52,7 +52,7 @@ class ApplicationGuard:
 
     @contextmanager
     def allowing_ddl(self) -> Iterator[None]:
-        """For the start of a server, which may repeat its migrations. The tables must stay as they are."""
+        """Allow DDL while a server starts, because it may repeat its migrations. The tables must stay as they are."""
         tables = self._admin.execute(_TABLES).fetchall()
         self._admin.execute("alter event trigger refuse_ddl disable; alter event trigger refuse_drop disable")
         yield

@@ -35,7 +35,9 @@ _PLAN = re.compile(r"duration: \S+ ms  plan:\n(.*)", re.DOTALL)
 
 @dataclass
 class LoggedActivity:
-    """``scanned`` and ``targets``: tables. A statement that fails has no plan.
+    """The application's statements, tables and errors in one part of the server's log.
+
+    ``scanned`` and ``targets``: tables. A statement that fails has no plan.
 
     ``uses``: how often the plans name each of these tables. ``relations``: all names in the plans.
     """
@@ -50,6 +52,8 @@ class LoggedActivity:
 
 
 class StatementLog:
+    """Reads the application's activity from the server's log."""
+
     def __init__(self, log: ServerLog, schema: Schema) -> None:
         self._log = log
         #: A plan names no schema. So a name stands for all tables that have it, and for their partitions.

@@ -24,6 +24,8 @@ _CACHED = "select seqrelid::regclass::text from pg_sequence where seqcache > 1"
 
 
 class WalReader:
+    """Finds in the WAL the sequences that the application uses, and the other databases that it writes."""
+
     def __init__(self, admin: BoundedConnection, catalog: Catalog) -> None:
         self.second_databases: set[str] = set()
         self._admin = admin
@@ -36,7 +38,7 @@ class WalReader:
         ((self._position,),) = admin.execute("select pg_current_wal_flush_lsn()")
 
     def used_sequences(self) -> frozenset[str]:
-        """All so far. A run need not look at the others."""
+        """All sequences that the application may have used so far. A run need not look at the others."""
         ((self._position, oids, databases),) = self._admin.execute(_LOGGED, [self._position])
         self._names |= self._catalog.named(oids)
         self.second_databases.update(databases)

@@ -59,7 +59,10 @@ def opened(application: Application, scratch: Scratch, catalog: Catalog) -> Iter
 
 
 def _check_contrib(scratch: Scratch) -> None:
-    """Without auto_explain, the server would refuse every connection of the application."""
+    """Raise `ClusterError` if Postgres lacks a contrib module that the workbench needs.
+
+    Without auto_explain, the server would refuse every connection of the application.
+    """
     with scratch.connect("postgres") as admin:
         for module in (statement_log.SETTINGS["session_preload_libraries"], "pg_walinspect"):
             try:
@@ -71,7 +74,10 @@ def _check_contrib(scratch: Scratch) -> None:
 
 
 def _give_settings(scratch: Scratch) -> None:
-    """They hold for new connections. ``from current`` takes a list, such as a search path, as it is."""
+    """Give the application's database the settings for the statement log, and those of the user's schema.
+
+    They hold for new connections. ``from current`` takes a list, such as a search path, as it is.
+    """
     with scratch.connect("postgres") as admin:
         for name, value in statement_log.SETTINGS.items():
             admin.execute(sql.SQL(f"alter database {SCHEMA} set {name} = {{}}").format(value))
@@ -119,7 +125,7 @@ class ApplicationExecutor:
 
 
 class Workbench:
-    """All methods raise `BadInput`.
+    """Runs an operation on given rows, in the one database that the application sees. All methods raise `BadInput`.
 
     ``ever_held``: the tables that the application has read in a transaction that it left open, as some ORMs do. Such a
     transaction keeps its locks, and its last plan is logged only with its next statement.
@@ -224,6 +230,7 @@ class Workbench:
         self._wal.second_databases.clear()
 
     def _unasked_reads(self) -> set[str]:
+        """Take from the log the tables that the application has read while no operation ran."""
         activity = self._log.take()
         self.observations.statements |= activity.examples
         return activity.scanned
@@ -240,11 +247,12 @@ class Workbench:
             raise self.application.refusal("the application holds a lock between two operations", remedy) from None
 
     def _draws(self, start: StartState) -> list[SequencePosition]:
+        """The positions of the sequences that have moved since the start state."""
         positions = self.database.positions(self._wal.used_sequences())
         return [at for at in positions if at != start.position_of(at.sequence, self.catalog.schema)]
 
     def _uses(self) -> Uses:
-        """Those of the running operation."""
+        """How often the running operation has used each table so far."""
         uses = self._log.peek().uses
         for relation, count in self._admin.execute(_COMMITS, [self.database.last_entry]):
             uses[self.catalog.names[relation]] += count
