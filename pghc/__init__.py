@@ -75,7 +75,7 @@ _PACKAGES = ["core", "explore"]
 
 
 def _jupyter_server_extension_points() -> list[dict[str, str]]:
-    """Jupyter's server calls this if its configuration turns on the extension "pghc"."""
+    """Name the module that Jupyter's server loads if its configuration turns on the extension "pghc"."""
     return [{"module": "pghc.cli._jupyter_extension"}]
 
 

@@ -79,19 +79,19 @@ class NotRunning(ClusterError):
 
 
 class Unavailable(PghcError):
-    """Definite: ZooKeeper or the primary did not answer, and nothing was written."""
+    """ZooKeeper or the primary did not answer. Definite: nothing was written."""
 
 
 class Conflict(PghcError):
-    """Definite: another entry already has the place of this one, or the writer was deposed."""
+    """Another entry already has the place of this one, or the writer was deposed. Definite."""
 
 
 class WrongKind(Conflict):
-    """Definite: writers of another kind order this chain; nothing was sent."""
+    """Writers of another kind order this chain. Definite: nothing was sent."""
 
 
 class Behind(PghcError):
-    """A read: this server did not reach the requested position in time."""
+    """The server did not reach the position that a read requested in time."""
 
 
 class Indefinite(PghcError):
@@ -106,7 +106,7 @@ def _users_frames(error: BaseException) -> list[traceback.FrameSummary]:
 
 
 def raised(error: BaseException) -> str:
-    """The error that a user's own code raised, with the line of that code."""
+    """Describe an error that a user's own code raised, with the line of that code."""
     theirs = _users_frames(error)
     where = ""
     # All code from `exec` has this file name. From 3.13 on, Python quotes the program of `python -c` for it

@@ -30,7 +30,10 @@ RESET = "set local role none; select pg_replication_origin_session_reset()"
 
 
 def reset_origin(db: psycopg.Connection[Any], node_id: str) -> None:
-    """Call this in autocommit if `HAS_ORIGIN` is true. Raises `SetupError` if the role may not remove the origin."""
+    """Remove the replication origin that an earlier client has left on this connection.
+
+    Call this in autocommit if `HAS_ORIGIN` is true. Raises `SetupError` if the role may not remove the origin.
+    """
     what = f"{node_id}: an earlier client has left a replication origin on this connection"
     try:
         psycopg.Cursor(db).execute(RESET, prepare=False)

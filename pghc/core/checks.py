@@ -67,6 +67,7 @@ def check_connection(db: object, node_id: str) -> None:
 
 
 def check_table(db: psycopg.Connection[object], name: str) -> None:
+    """Raise `SetupError` if a writer cannot use the table ``chain``. ``name`` names the server in the message."""
     [(obstacle,)] = db.cursor(row_factory=tuple_row).execute(OBSTACLE)
     _refuse_obstacle(obstacle, name)
 
@@ -106,7 +107,10 @@ def not_nested(path: str) -> Iterator[None]:
 
 @contextmanager
 def still_open(db: psycopg.Connection[object], node_id: str) -> Iterator[None]:
-    """Report no false outcome for a block that has ended the transaction itself, or has hidden an error."""
+    """Raise an error if the block has ended the transaction itself, or has hidden a failed statement.
+
+    The writer would otherwise report a false outcome.
+    """
     try:
         yield
     finally:

@@ -100,6 +100,7 @@ def _opened(connect: Connect, node_id: str, given: Connection | None) -> Iterato
 
 
 def _set_up(db: Connection, node_id: str, deadline: float) -> None:
+    """Turn on autocommit and the server's timeouts, check the table ``chain``, and remove a leftover origin."""
     db.autocommit = True
     seconds = max(deadline - time.monotonic(), 0) + _SERVER_DELAY_SECONDS
     milliseconds = str(round(1000 * seconds))

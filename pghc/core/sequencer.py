@@ -120,5 +120,5 @@ class Sequencer:
 
 
 def _number_of(node: str) -> int:
-    """ZooKeeper counts from 0, and the chain from 1."""
+    """The number that a sequential node stands for. ZooKeeper counts from 0, and the chain from 1."""
     return int(node.rpartition("n-")[2]) + 1

@@ -22,7 +22,7 @@ def open_postgres(
 
 
 async def open_postgres_async(conninfo: Mapping[str, str | int], **options: Any) -> psycopg.AsyncConnection[Any]:
-    """As `open_postgres`, but the caller limits the waits."""
+    """An asynchronous connection in autocommit that ignores libpq's variables. The caller limits the waits."""
     return await psycopg.AsyncConnection.connect(**libpq_options({**conninfo, **options}), autocommit=True)
 
 

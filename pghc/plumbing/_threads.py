@@ -33,7 +33,7 @@ class Worker:
         return future
 
     def close(self) -> None:
-        """The thread ends after the work that it has."""
+        """Let the thread end after the submitted work. Does not wait for it."""
         self._work.put(None)
 
     def _serve(self) -> None:

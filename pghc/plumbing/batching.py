@@ -184,6 +184,7 @@ class Batches(GroupCommit):
         super().stop()
 
     def _catch_up(self, tip: int) -> None:
+        """Let the wrapped writer insert the missing rows of a stalled region, if it has ``complete``."""
         if isinstance(self.writer, _Completes):
             first, entries = self._entries_ahead(tip)
             self.writer.complete(first, entries)

@@ -61,7 +61,7 @@ class BoundedConnection(psycopg.Connection[TupleRow]):
         return super().wait(self._limited(gen), min(interval, self.seconds))
 
     def _limited(self, gen: Any) -> Any:
-        """``gen``, which psycopg resumes after every interval, until the time is over."""
+        """Wrap ``gen``, which psycopg resumes after every interval, so that it fails after ``seconds``."""
         deadline = time.monotonic() + self.seconds
         try:
             waits_for = next(gen)

@@ -45,7 +45,7 @@ def decide(client: Client, chain: int, proposed: str, timeout: float) -> str:
 
 
 def connect_and_decide(view: View, chain: int, proposed: str, timeout: float) -> str:
-    """`decide` in a session of its own, for a writer that has none. Raises `Unavailable`."""
+    """Learn or decide the chain's ordering in a new session, for a writer that has none. Raises `Unavailable`."""
     deadline = time.monotonic() + timeout
     client = connect(view, timeout=timeout)
     try:

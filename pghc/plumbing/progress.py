@@ -49,6 +49,7 @@ class Progress:
             return reached or Cursor()
 
     def heard(self, within: float) -> Cursor | None:
+        """The cursor, if it was read in the last ``within`` seconds; else None."""
         with self._moved:
             self._begin()
             return self._cursor if time.monotonic() - self._heard <= within else None

@@ -266,6 +266,7 @@ class Queued(Base):
         return list(batch)
 
     def _is_batch(self, most: int, parts: int) -> bool:
+        """Whether enough requests are queued: ``most``, or 1 / ``parts`` of the unanswered ones. Needs the lock."""
         share = len(self._calls) // parts
         enough = max(1, min(most, share))
         return len(self._queue) >= enough
@@ -395,7 +396,10 @@ class Queued(Base):
         self.follow(chain)
 
     def follow(self, chain: int) -> None:
-        """`check_chain` under the name that subclasses of the first release call and override."""
+        """Check that log entries may be applied to this chain.
+
+        This is `check_chain` under the name that subclasses of the first release call and override.
+        """
         super().check_chain(chain)
 
     def unless_moved(self, cursor: Cursor, ask: Callable[[], T], nothing: T) -> T:

@@ -284,7 +284,7 @@ class Reader(Closing):
                     ) from error
 
     def _suspect(self) -> None:
-        """The server did not answer."""
+        """React to a server that did not answer. Does nothing here, but `Primary` looks for a successor."""
 
 
 class Primary(Reader):

@@ -382,7 +382,10 @@ class Sequencer(Closing):
             return self.reports(remaining(deadline))
 
     def _report(self, position: int, term: Term, deadline: float) -> None:
-        """Report only progress: another writer of the region may have reported more, and the log may be truncated."""
+        """Store ``position`` as the region's report if it is higher. Raises `Conflict` if ``term`` is over.
+
+        Another writer of the region may have reported more, and the log may be truncated.
+        """
         path = f"{APPLIED}/{self.region}"
         create_if_missing(self.client, path, b"0", remaining(deadline))
         before, stat = self.client.get_async(path).get(timeout=remaining(deadline))

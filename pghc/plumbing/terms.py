@@ -30,6 +30,8 @@ __all__ = ["Follower", "Term", "current", "path", "succeed"]
 
 
 class Term(NamedTuple):
+    """The period in which ``node`` is a region's primary. Each new term has the next ``epoch``."""
+
     epoch: int
     node: str
 

@@ -75,7 +75,10 @@ logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every recon
 
 
 class _Threads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
-    """kazoo's threads keep running at a breakpoint of JupyterLab's debugger. Otherwise the session would expire."""
+    """Starts kazoo's threads so that they keep running at a breakpoint of JupyterLab's debugger.
+
+    Otherwise the session would expire.
+    """
 
     def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
         thread = super().spawn(func, *args, **kwargs)
@@ -84,6 +87,8 @@ class _Threads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has n
 
 
 class _KazooConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
+    """A connection loop for kazoo that restarts after an error, and reconnects after an answer out of order."""
+
     def zk_loop(self) -> None:
         while True:
             with suppress(Exception):  # open requests have failed by now, and listeners know
@@ -100,7 +105,10 @@ class _KazooConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no
 
 
 class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
-    """See the module's description. `hang_up` may be called from any thread."""
+    """A kazoo client that notices a silent server, and reconnects after every failure.
+
+    The module's description lists the faults that it cures. `hang_up` may be called from any thread.
+    """
 
     def __init__(self, **options: Any) -> None:
         options.setdefault("handler", _Threads())
@@ -142,6 +150,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
         return sent
 
     def _watch_over(self) -> None:
+        """Shut the connection whenever the oldest request has had no answer for the length of a session."""
         oldest = None
         since = time.monotonic()
         session = self._session_timeout / 1000

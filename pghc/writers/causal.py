@@ -170,6 +170,7 @@ class Causal(GroupCommit):
             )
 
     def _left(self, requests: Sequence[str], deadline: float | None = None) -> float:
+        """The seconds until the deadline of these requests."""
         return self._deadline(requests, deadline) - time.monotonic()
 
     def _deadline(self, requests: Sequence[str], given: float | None) -> float:

@@ -21,7 +21,10 @@ LEAST_SILENCE_SECONDS = 2.0
 
 
 class Limits(NamedTuple):
-    """In seconds. The first three are the arguments of `Writer`. A wait ends ``margin`` before the deadline."""
+    """The time limits of a writer, in seconds.
+
+    The first three are the arguments of `Writer`. A wait ends ``margin`` before the deadline.
+    """
 
     timeout: float
     patience: float
@@ -30,6 +33,7 @@ class Limits(NamedTuple):
 
     @property
     def old_age(self) -> float:
+        """The seconds after which a number without an entry counts as old, and gets less patience."""
         return self.timeout * OLD_SHARE_OF_TIMEOUT
 
     @property

@@ -107,7 +107,10 @@ class BatchGuard(TransactionGuard):
             raise TimeoutError("too little time was left to take a number")  # it would abandon those of all in line
 
     def waits_in_vain(self, last: Row, patience: float | None = None) -> bool:
-        """The wait of earlier callers counts, too. Otherwise each might time out before its patience has run out."""
+        """Wait for the entry after ``last``. True if the patience has run out.
+
+        The wait of earlier callers counts, too. Otherwise each might time out before its patience has run out.
+        """
         if self.batch.awaited != last.zk_id + 1:
             self.batch.awaited, self.batch.awaited_since = last.zk_id + 1, time.monotonic()
         elif time.monotonic() - self.batch.awaited_since > self._limits.old_age:
@@ -118,7 +121,10 @@ class BatchGuard(TransactionGuard):
         return super().waits_in_vain(last, patience)
 
     def _prepare_commit(self) -> None:
-        """The check of the tables is the costliest step. A batch runs it once for blocks that write the same tables."""
+        """Check that the written tables replicate, and make the commit durable.
+
+        The check of the tables is the costliest step. A batch runs it once for blocks that write the same tables.
+        """
         [(footprint, _)] = query(self.db, f"select ({FOOTPRINT}), ({_FLUSH_AT_COMMIT})", prepare=True)
         if footprint is None:
             self._session.checked_footprints.clear()
@@ -132,7 +138,7 @@ class BatchGuard(TransactionGuard):
         return self.batch.began is not None and time.monotonic() - self.batch.began > self._limits.batch_time
 
     def showing_life(self) -> AbstractContextManager[None]:
-        """Surrounds a long wait, during which the server must not take this writer for frozen."""
+        """Send heartbeats during a long wait, so that the server does not take this writer for frozen."""
         return heartbeat(self.db)
 
     def lend_connection(self) -> AbstractContextManager[Connection]:

@@ -31,7 +31,7 @@ class Arguments(NamedTuple):
 
 
 class Baton:
-    """A batch and a session. Only the caller who has the turn uses them."""
+    """The batch and the session that pass from caller to caller. Only the caller who has the turn uses them."""
 
     def __init__(self, writer: Arguments, line: WaitingLine) -> None:
         self.batch = Batch()

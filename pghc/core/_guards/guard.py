@@ -44,7 +44,7 @@ def guarded(
 
 
 class TransactionGuard:
-    """All that a transaction needs besides the four rules. ``db`` is its connection."""
+    """Keeps the deadline of one transaction, runs its checks and words its errors. ``db`` is its connection."""
 
     def __init__(
         self, primaries: Primaries, limits: Limits, local: Collection[str] | None, outcome: CommitProgress
@@ -131,6 +131,7 @@ class TransactionGuard:
         self._outcome.prepare_commit(self.db)
 
     def too_late(self, number: int) -> NotCommitted:
+        """The error for a writer whose ``number`` another writer has filled."""
         what = f"{self._node_id}: another writer has filled number {number}, because this one was too slow"
         return NotCommitted(f"{what}. Nothing was committed. Retry.")
 
@@ -145,7 +146,7 @@ class TransactionGuard:
 
     @contextmanager
     def owner_may_be_down(self, entry: Row) -> Iterator[None]:
-        """A failed fill is not yet an error, because the owner's primary may return before the deadline."""
+        """Tolerate a failed fill of ``entry`` until the deadline, because the owner's primary may return by then."""
         hint = f"check_setup() tells whether {entry.node_id} replicates to and from {self._node_id}"
         try:
             yield

@@ -75,7 +75,10 @@ class WaitingLine:
         self._changed.notify_all()
 
     def _give_turn(self) -> None:
-        """Every caller does this, because the holder may hang in connect(), or Ctrl-C may have kept it from leaving."""
+        """Take the turn from an overdue holder, and give a free turn to the next place.
+
+        Every caller does this, because the holder may hang in connect(), or Ctrl-C may have kept it from leaving.
+        """
         if self.holder and time.monotonic() > self.holder.came + self._timeout + OVERDUE_SECONDS:
             self._on_overdue()
             self._remove(self.holder)

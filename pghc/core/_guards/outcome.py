@@ -22,7 +22,10 @@ class CommitProgress:
     committing: bool = False
 
     def prepare_commit(self, db: Connection) -> None:
-        """Call this last in the transaction. It then overrides the server, the database, the role and the block."""
+        """Make the commit wait for the disk, and record that it begins.
+
+        Call this last in the transaction. It then overrides the server, the database, the role and the block.
+        """
         query(db, _FLUSH_AT_COMMIT)
         self.committing = True
 
@@ -55,7 +58,7 @@ class CommitProgress:
 
 
 def _is_from_psycopg(error: BaseException) -> bool:
-    """Also true for the error of an ORM, which wraps psycopg's in a class of the same standard name."""
+    """Whether psycopg raised the error, or an ORM wrapped psycopg's in a class of the same standard name."""
     cause = error.__cause__
     if isinstance(cause, psycopg.Error):
         standard_names = {base.__name__ for base in type(cause).__mro__}

@@ -47,7 +47,7 @@ def statement_to_own(numbers: range, *, release_others: bool) -> str:
 
 
 class _LiveOwners(NamedTuple):
-    """On one primary, no session owns any number to ``up_to`` but the ``alive`` ones."""
+    """The numbers that live sessions of one primary own. Any other number to ``up_to`` has no session there."""
 
     up_to: int
     alive: set[int]

@@ -120,6 +120,6 @@ def _gives_numbers(zookeeper: KazooClient, path: str, request: Callable[[Callabl
 
 
 def _until(zookeeper: KazooClient, path: str, timeout: float) -> Callable[[Callable[[], Any]], Any]:
-    """Like `ask`, with one timeout for all requests."""
+    """A function that sends requests as `ask` does, with one timeout for all of them."""
     deadline = time.monotonic() + timeout
     return lambda send: ask(zookeeper, path, send, deadline - time.monotonic())

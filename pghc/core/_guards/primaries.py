@@ -51,7 +51,7 @@ OWNER_ABOVE_READ_COMMITTED = """select subowner::regrole::text
 
 
 class Start(NamedTuple):
-    """The writer's own primary, before the transaction takes its number."""
+    """The state of the writer's own primary before the transaction takes its number."""
 
     last: Row
     id: str | None
@@ -71,6 +71,7 @@ class Primaries:
     deadline: float
 
     def begin(self, idle_timeout: float) -> Start:
+        """Prepare the writer's session, and read the state of its primary. Opens no transaction."""
         [row] = query(self.db, BEGIN, f"{idle_timeout:f}s")
         _, _, zk_id, node_id, last_hash, found_id, isolation, receiving, added_oids, added_names = row
         last = START if zk_id is None else Row(zk_id, node_id, last_hash)
@@ -106,7 +107,7 @@ class Primaries:
             self._check_id(there, node_id, found_id, self._known_ids(new={}))
 
     def _records_ids(self) -> bool:
-        """False for a subclass of `Sequencer` that takes its numbers elsewhere."""
+        """Whether ZooKeeper keeps the primaries' ids. False for a `Sequencer` that takes its numbers elsewhere."""
         return isinstance(getattr(self.sequencer, "zookeeper", None), KazooClient)
 
     def _known_ids(self, new: Ids) -> Ids:

@@ -61,6 +61,7 @@ def _waited(zookeeper: KazooClient) -> float:
 
 
 def _check_thread(zookeeper: KazooClient) -> None:
+    """Restart kazoo's thread if it has died. Raises `SetupError` in a forked process."""
     with suppress(AttributeError):  # the client is stopped, or uses no threads
         thread = zookeeper._connection._connection_routine
         if thread.is_alive() or zookeeper._stopped.is_set():

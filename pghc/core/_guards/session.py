@@ -68,7 +68,10 @@ class WriterSession:
         return self._has_last_error()
 
     def _has_last_error(self) -> bool:
-        """For systems that cannot tell without reading whether the other end has closed a socket."""
+        """Whether the connection is closed, or the server's final error waits on the socket.
+
+        This serves systems that cannot tell without reading whether the other end has closed a socket.
+        """
         if not self.db.lock.acquire(blocking=False):
             return False  # a statement is in flight, and would notice
         try:
@@ -106,7 +109,7 @@ class WriterSession:
         return not self.is_hung_up and self.db.pgconn.transaction_status == TransactionStatus.IDLE
 
     def drop_notifications(self) -> None:
-        """psycopg keeps each notification until it is read."""
+        """Discard the received notifications, because psycopg keeps each until it is read."""
         list(self.db.notifies(timeout=0))
 
     @contextmanager
@@ -124,7 +127,7 @@ class WriterSession:
             self.db.prepare_threshold = self._prepare_threshold
 
     def _clear(self, numbers: range, silence: float | None) -> set[tuple[str, ...]]:
-        """The work of `reset`. Returns a summary of the session's prepared statements."""
+        """Restore the session's state, and lock only ``numbers``. Returns a summary of its prepared statements."""
         locks = statement_to_own(numbers, release_others=True)
         return self._run(CLEAR, self._restore, _limit_silence(silence), locks, FLUSH_AND_PREPARED)
 
@@ -138,4 +141,5 @@ class WriterSession:
 
 
 def _limit_silence(seconds: float | None) -> str:
+    """SQL that makes the server end the session after ``seconds`` without a statement. Empty for no limit."""
     return f"set idle_session_timeout = '{seconds:f}s'" if seconds else ""

@@ -98,6 +98,8 @@ REFRESH = "On every primary, create it and run ALTER SUBSCRIPTION ... REFRESH PU
 
 
 class Written(NamedTuple):
+    """A table that the transaction has written or altered, and whether it replicates."""
+
     table: str
     names: list[str]  # by which ``local`` may name it
     why_local: str | None

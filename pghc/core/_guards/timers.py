@@ -24,7 +24,10 @@ class _SessionDeadline(NamedTuple):
 
 
 class Watchdog:
-    """Watches one turn at a time. Its thread serves consecutive turns, and ends in the first pause."""
+    """Shuts the session of a turn at its deadline, or once the server has ended it.
+
+    It watches one turn at a time. Its thread serves consecutive turns, and ends in the first pause.
+    """
 
     def __init__(self) -> None:
         self._watch: _SessionDeadline | None = None

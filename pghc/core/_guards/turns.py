@@ -16,7 +16,7 @@ from .outcome import CommitProgress
 
 
 class Turns:
-    """The line of one writer, and the baton that passes along it."""
+    """Lets the callers of one `BatchWriter` use its connection and numbers, one at a time."""
 
     def __init__(self, writer: Arguments) -> None:
         self._writer = writer
@@ -74,7 +74,10 @@ class Turns:
         return not self._baton.batch.is_running()
 
     def _replace_baton(self) -> None:
-        """The overdue caller keeps the old one. If it ever continues, it is like the writer of another process."""
+        """Give the line a new baton, because the holder of the turn is overdue.
+
+        The overdue caller keeps the old one. If it ever continues, it is like the writer of another process.
+        """
         self._baton.is_abandoned = True
         self._baton = Baton(self._writer, self._line)
 

@@ -179,7 +179,7 @@ def literal(text: str) -> str:
 
 
 def milliseconds(seconds: float) -> int:
-    """At least 1, because 0 turns a timeout of Postgres off."""
+    """A timeout for Postgres in whole milliseconds. At least 1, because 0 turns a timeout off."""
     return max(round(seconds * 1000), 1)
 
 

@@ -91,6 +91,8 @@ CHECKSUM = 'select count(*), sum(hashtextextended(to_jsonb(t.*)::text collate "C
 
 
 class ChangeTarget(NamedTuple):
+    """A primary that gets the migration: its node_id and its connection."""
+
     name: str
     db: Connection
 
@@ -154,6 +156,7 @@ def change_schema(
 
 
 def _scripts(ddl: object) -> list[str]:
+    """The texts of ``ddl`` without an enclosing BEGIN and COMMIT. Refuses a text that contains its own undo."""
     texts = [ddl] if isinstance(ddl, str) else ddl
     if not isinstance(texts, list | tuple) or not all(isinstance(text, str) and "\0" not in text for text in texts):
         raise SetupError(f"`ddl` is not SQL text. {UNCHANGED}. Give a string, or a list of strings.")
@@ -254,7 +257,10 @@ def _drop_origin(node: ChangeTarget, name: str) -> None:
 
 
 def _restore_settings(node: ChangeTarget, before: list[TupleRow]) -> None:
-    """A SET of the migration must not outlast it. For example, session_replication_role turns off foreign keys."""
+    """Give the session the settings that it had ``before``, or close it if that fails.
+
+    A SET of the migration must not outlast it. For example, session_replication_role turns off foreign keys.
+    """
     try:
         for name, value in set(before).difference(node.run(SETTINGS)):
             node.run(f"select set_config({literal(name)}, {literal(value)}, false)")
@@ -325,6 +331,7 @@ def _migrate(node: ChangeTarget, scripts: list[str], deadline: float) -> None:
 
 
 def _checksums(node: ChangeTarget, local: Collection[str]) -> dict[str, TupleRow]:
+    """The row count and hash of each touched table that is not ``local``. Also makes the commit wait for the disk."""
     node.run(f"{SAME_TEXT_EVERYWHERE}; set local row_security = off")
     checksums = {}
     for table, is_foreign, names in node.run(TOUCHED):
@@ -350,7 +357,10 @@ def _check_equal(checksums: dict[str, dict[str, TupleRow]]) -> None:
 
 
 def _commit(nodes: list[ChangeTarget]) -> None:
-    """A failure does not stop the other commits, because the failed one may have happened, too."""
+    """Commit on every primary, and raise `MaybeCommitted` if any commit fails.
+
+    A failure does not stop the other commits, because the failed one may have happened, too.
+    """
     committed, failures = [], {}
     for node in nodes:
         try:
@@ -376,7 +386,10 @@ def _half_committed(what: str, committed: list[str]) -> str:
 
 
 def _refresh(node: ChangeTarget) -> Iterator[Problem]:
-    """A subscription ignores a new table until it is refreshed. Every primary has that table's rows already."""
+    """Refresh the primary's subscriptions without copying rows. Yields a problem if that fails.
+
+    A subscription ignores a new table until it is refreshed. Every primary has that table's rows already.
+    """
     try:
         for subscription, _ in node.run(SUBSCRIPTIONS):
             node.run(f"alter subscription {subscription} refresh publication with (copy_data = false)")
@@ -386,7 +399,10 @@ def _refresh(node: ChangeTarget) -> Iterator[Problem]:
 
 
 def _early_writers(nodes: list[ChangeTarget], entry: int, new_tables: set[str]) -> Iterator[Problem]:
-    """The locks end with the commit, and a refresh cannot run before it. A writer that has waited gets in between."""
+    """Report a writer that may have run between the migration's commit and the refresh of the subscriptions.
+
+    The locks end with the commit, and a refresh cannot run before it. A writer that has waited gets in between.
+    """
     for node in nodes:
         with suppress(psycopg.Error):  # check_setup() reports such a primary
             [(last,)] = node.run(LAST_ENTRY)

@@ -30,7 +30,10 @@ MIGRATE = "Run the migration that makes them equal."
 
 @dataclass(frozen=True)
 class Mismatch(Generic[Row]):
-    """``primary`` has the object ``own``, or none, where ``other`` has the ``usual`` one."""
+    """A database object that is missing on one primary, or differs there from its most frequent definition.
+
+    ``primary`` has the object ``own``, or none, where ``other`` has the ``usual`` one.
+    """
 
     primary: PrimaryCatalog
     own: Row | None
@@ -224,7 +227,10 @@ def _create_sequences(source: PrimaryCatalog, columns: Sequence[ColumnRow]) -> l
 
 
 def _columns(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
-    """Defaults may differ, because a replicated row brings all its values."""
+    """Report the columns of ``table`` that are missing or different on a primary.
+
+    Defaults may differ, because a replicated row brings all its values.
+    """
     found = {}
     for primary in primaries:
         found[primary] = {column.name: column for column in primary.columns[table]}
@@ -334,7 +340,10 @@ def _add_constraint(primary: PrimaryCatalog, constraint: Constraint) -> str:
 
 
 def _expression_indexes(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
-    """A row for which an index's expression fails, such as ``1 / balance``, must be refused where it is written."""
+    """Report the expression indexes of ``table`` that only some primaries have.
+
+    A row for which an index's expression fails, such as ``1 / balance``, must be refused where it is written.
+    """
     found = {}
     for primary in primaries:
         found[primary] = {_normal(_after_using(index.definition)): index for index in primary.expression_indexes[table]}
@@ -345,7 +354,10 @@ def _expression_indexes(primaries: Sequence[PrimaryCatalog], table: str) -> Iter
 
 
 def _identities(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
-    """A primary must send every column of the key by which another one looks for the row."""
+    """Report the primaries whose replica identity of ``table`` has other columns than the usual one.
+
+    A primary must send every column of the key by which another one looks for the row.
+    """
     if all(primary.tables[table].identity == Identity.FULL for primary in primaries):
         return
     found = {}

@@ -42,7 +42,7 @@ class BodyToken(NamedTuple):
 
     @property
     def is_called(self) -> bool:
-        """As in ``digits(phone)``."""
+        """Whether the token names a function in a call, as in ``digits(phone)``."""
         return self.after == "("
 
     @property
@@ -51,12 +51,12 @@ class BodyToken(NamedTuple):
 
     @property
     def may_be_relation(self) -> bool:
-        """As in ``from account`` or ``account%rowtype``."""
+        """Whether the token stands where a relation can, as in ``from account`` or ``account%rowtype``."""
         return self.before in BEFORE_RELATION or self.after == "%"
 
     @property
     def may_be_type(self) -> bool:
-        """As in ``$1::mood``, ``cast($1 as mood)`` or the declaration ``today mood;``."""
+        """Whether a type can stand here, as in ``$1::mood``, ``cast($1 as mood)`` or ``declare today mood;``."""
         is_declared = bool(re.fullmatch(r"\w+", self.before)) and self.after in AFTER_DECLARED_TYPE
         return self.before in ("::", "as") or is_declared
 
@@ -103,7 +103,10 @@ def _checks(primary: PrimaryCatalog) -> Iterator[Constraint]:
 
 
 def _unstable(primary: PrimaryCatalog, check: Constraint) -> Iterator[Problem]:
-    """For example, ``check (ends > now())`` can pass here, and fail when the row arrives elsewhere."""
+    """Report a check constraint that can refuse a replicated row which its own primary has accepted.
+
+    For example, ``check (ends > now())`` can pass here, and fail when the row arrives elsewhere.
+    """
     alter = f"alter {check.owner_kind} {check.table}"
     if check.unstable:
         what = f"The check {check.name} of {check.table} depends on {listed(check.unstable)}."
@@ -120,7 +123,10 @@ def _unstable(primary: PrimaryCatalog, check: Constraint) -> Iterator[Problem]:
 
 
 def _needs_path(primary: PrimaryCatalog, function: Function) -> Iterator[Problem]:
-    """For example, a function that calls ``digits(phone)`` in place of ``public.digits(phone)``."""
+    """Report a function that depends on the search_path, which is empty in a subscription.
+
+    For example, it calls ``digits(phone)`` in place of ``public.digits(phone)``.
+    """
     tokens = [token for token in _tokens(function.body) if token.qualifier is None]
     answer = _validate(primary, function)
     hidden: list[Named] = []
@@ -155,7 +161,10 @@ class Validation(NamedTuple):
 
 
 def _validate(primary: PrimaryCatalog, function: Function) -> Validation:
-    """Postgres resolves the names of an SQL function without running it, unless its arguments are polymorphic."""
+    """Ask Postgres whether it finds all names in the function with an empty search_path.
+
+    Postgres resolves the names of an SQL function without running it, unless its arguments are polymorphic.
+    """
     is_polymorphic = any(name.startswith("any") for name in function.types)
     if function.language != "sql" or not function.body or is_polymorphic:
         return Validation()

@@ -18,7 +18,10 @@ LONGEST_NAME = 63
 
 
 def check_links(primaries: Sequence[PrimaryCatalog], *, complete: bool) -> Iterator[Problem]:
-    """``complete``: whether these are all primaries that the caller has named."""
+    """The problems of the publication, slot and subscription from each primary to each other one.
+
+    ``complete``: whether these are all primaries that the caller has named.
+    """
     streams: dict[tuple[PrimaryCatalog, PrimaryCatalog], ReplicationStream] = {}
     for target in primaries:
         sources = [primary for primary in primaries if primary is not target]
@@ -153,7 +156,10 @@ def _has_generated_column(primary: PrimaryCatalog, table: str) -> bool:
 
 
 def _ignored_tables(stream: ReplicationStream) -> Iterator[Problem]:
-    """A subscription drops the rows of a table that was not published when it was last refreshed."""
+    """Report the tables that a subscription does not apply, or has not finished copying.
+
+    A subscription drops the rows of a table that was not published when it was last refreshed.
+    """
     source, target, subscription = stream
     publications = [source.publications[name] for name in subscription.publications if name in source.publications]
     expected = _sent_tables(publications) & source.tables.keys()

@@ -46,7 +46,7 @@ class Report:
 
 
 class ReportAfterChange(Report):
-    """Its problems must not read as if the migration had failed."""
+    """A report that first says that the migration has committed, so that its problems do not read as a failure."""
 
     def __repr__(self) -> str:
         return f"The change is committed. {super().__repr__()}"

@@ -55,6 +55,8 @@ class ServerRow(NamedTuple):
 
 
 class LeftOrigin(NamedTuple):
+    """A replication origin that a killed change_schema() or only_here() has left behind."""
+
     name: str
     pid: int | None  # of the session that has set it, if its name tells
 
@@ -178,6 +180,8 @@ class Overload(NamedTuple):
 
 
 class FunctionUse(NamedTuple):
+    """A function that an index, a generated column or the partition key of a table calls."""
+
     table: str
     function: str
 

@@ -56,6 +56,7 @@ def check_sequences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
 
 
 def _judge(copies: list[SequenceCopy], primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+    """Report the copies of one sequence if any two collide. Otherwise report those that will repeat a row's value."""
     collide = any(_collide(one, other) for one, other in combinations(copies, 2))
     for copy in copies:
         primary, sequence = copy.primary, copy.sequence

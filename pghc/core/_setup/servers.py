@@ -16,7 +16,7 @@ SECONDS_PER_UNIT = {"us": 1e-6, "ms": 1e-3, "s": 1, "min": 60, "h": 3600, "d": 8
 
 
 def _is_off(value: str) -> bool:
-    """In any spelling that ALTER ROLE accepts, such as "false" or "0ms"."""
+    """Whether a setting is off, in any spelling that ALTER ROLE accepts, such as "false" or "0ms"."""
     return value in ("off", "of", "false", "f", "no", "n") or bool(re.fullmatch(r"0+ *[a-z]*", value))
 
 
@@ -108,7 +108,7 @@ def check_servers(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
 
 
 def _capacity(primary: PrimaryCatalog, links: int) -> Iterator[Problem]:
-    """All databases of a server share its workers and slots."""
+    """Report limits of workers and slots that are too low for the links. All databases of a server share them."""
     enabled = [subscription for subscription in primary.subscriptions if subscription.enabled]
     workers = primary.server.workers + max(links - len(enabled), 0)
     slots = primary.server.slots + max(links - len(primary.slots), 0)

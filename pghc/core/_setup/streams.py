@@ -64,7 +64,10 @@ def find_streams(
 
 
 def _relevant_subscriptions(target: PrimaryCatalog) -> list[Subscription]:
-    """Those with the table chain come first, then the enabled ones, then the older ones."""
+    """The subscriptions that write a replicated table, or have no table yet.
+
+    Those with the table chain come first, then the enabled ones, then the older ones.
+    """
     relevant = []
     for subscription in target.subscriptions:
         if not subscription.tables or target.tables.keys() & subscription.tables:
@@ -150,7 +153,10 @@ def _workers(streams: Sequence[ReplicationStream]) -> dict[PrimaryCatalog, dict[
 
 
 def _has_caught_up(stream: ReplicationStream, worker: WorkerRow) -> bool:
-    """The slot must be in use, too. Otherwise the worker's position may be that in the log of another server."""
+    """Whether the worker has received all that its source had written when the check began.
+
+    The slot must be in use, too. Otherwise the worker's position may be that in the log of another server.
+    """
     return (worker.received or 0) >= stream.source.server.lsn and _slot_is_read(stream)
 
 

@@ -22,6 +22,7 @@ NEVER_REPLICATED: dict[str, str] = {
 
 
 def check_chain(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+    """The problems of the table chain on each primary: its columns, key, trigger and id. Verifies no hashes."""
     first_with_id: dict[str, str] = {}
     for primary in primaries:
         if CHAIN not in primary.tables:
@@ -57,7 +58,7 @@ def _words(code: str) -> list[str]:
 
 
 def _primary_id(primary: PrimaryCatalog, first_with_id: dict[str, str]) -> Iterator[Problem]:
-    """Adds the primary to ``first_with_id``, unless an earlier one has its id."""
+    """Report a primary that has no id, or that of an earlier one. Otherwise add it to ``first_with_id``."""
     comment = primary.server.comment or ""
     new_id = f"comment on table {CHAIN} is 'pghc primary {uuid.uuid4()}'"
     if not re.fullmatch(r"pghc primary \S+", comment):
