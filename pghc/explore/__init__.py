@@ -22,6 +22,13 @@ rule guards the *partial-order reduction*, which skips the schedules of transact
 The seed gives the first start state. A search on one database finds further ones, such as the last of 20 places. Where
 the runs leave a doubt, the plan asks for order, because one order is always right.
 
+The server has three databases that replicate to each other, and a fourth for the serial runs. The first row of each
+transaction is a marker. In the other regions, a trigger on the marker waits for a lock, so the transaction arrives
+exactly when we release that lock. Another trigger logs every changed row. Comparing and undoing read only this log.
+
+An application sees a fifth database, the *workbench*, which does not replicate. For each step, the workbench gets the
+rows of that step's region, and the operation runs there. Its writes are then committed in the region, behind a marker.
+
 There are four stages. Only the first touches a server, and only the last writes the report's sentences.
 
 =======  ==============  =========================  ===================================================================

@@ -1,4 +1,15 @@
-"""Finds the writes in an operation's SQL that no run has made."""
+"""Finds the writes in an operation's SQL that no run has made.
+
+A write is known only by its kind and its table's name, in lower case. So these are missed:
+
+- the second of two inserts into one table, also through a view or a partition,
+- a delete from a table that a cascade deletes from,
+- an unsent TRUNCATE or COPY, and an unsent write with a comment between its first words,
+- in a trigger that tests TG_OP, a write to a table that the operation has not written.
+
+These can raise a needless doubt: the triggers and rules of a view or a partitioned table that the SQL only names, a
+message that looks like a call, and a branch that an argument turns off.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Hides the values of the user's ignored columns, in rows and in answers. Replication has still sent them."""
+"""Hides the values of the user's ignored columns, in rows and in answers. Replication has still sent them.
+
+Only the rows of a statement say which column they show. In other answers, we hide a field of the column's name, and a
+time, a UUID or a long value that the column holds. We hide neither if the pair writes another column with the same name
+or value. If the pair only inserts into the table, we hide only the values that are new in each run.
+"""
 
 from __future__ import annotations
 

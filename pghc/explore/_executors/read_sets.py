@@ -1,4 +1,8 @@
-"""Asks Postgres which rows a transaction looks at. ``client.sql`` has the policy that reports them."""
+"""Asks Postgres which rows a transaction looks at. ``client.sql`` has the policy that reports them.
+
+All rows of a table count as read if it is large or has partitions or policies, if a role has BYPASSRLS, or if the
+application leaves a transaction open. The same holds after a join, and for a condition that is not leakproof.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Finds the strings of a Python function, for the SQL in branches that no run has taken."""
+"""Finds the strings of a Python function, for the SQL in branches that no run has taken.
+
+It sees the function's literals, and the strings in its defaults and in the global and outer variables that it reads.
+It misses SQL in a file, in an attribute, in an object that was made outside the function, and in another function,
+which includes one behind a decorator without `functools.wraps`. It also misses SQL that an ORM builds, a table's name
+that is filled in at run time, and some writes after a quoted value in an f-string.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Reads the SQL that a transaction has run, for the dangers that a few runs cannot show. It matches words only."""
+"""Reads the SQL that a transaction has run, for the dangers that a few runs cannot show. It matches words only.
+
+So it can take the ``id`` of a joined table for that of a sequence. Of the uses of a number's order, it misses
+``greatest(id, 5)``, an alias without AS, and ties between times.
+"""
 
 from __future__ import annotations
 
