@@ -17,7 +17,7 @@ from tests.helpers.release import git
 
 PAGES = {
     str(path.relative_to(ROOT)): path.read_text()
-    for pattern in ("*.md", "notebooks/README.md", "cluster/README.md", "docs/*.md", "docs/[!_]*/*.md")
+    for pattern in ("*.md", "[a-z]*/README.md", "docs/*.md", "docs/[!_]*/*.md")
     for path in sorted(ROOT.glob(pattern))
 }
 MANUAL = "\n".join(PAGES.values())
