@@ -36,7 +36,7 @@ def started(programs: Programs, settings: Mapping[str, str], plugin: str) -> Ite
         server = scratch_server.ScratchServer(folder, programs.folder, password="", port=5432)
         with scratch_server._process(server, uid, "initdb", _INITDB, programs.variables) as initdb:
             if initdb.wait(scratch_server.PATIENCE_SECONDS) != 0:
-                raise scratch_server._failed(scratch_server._end_of_log(server))
+                raise scratch_server._start_error(scratch_server._end_of_log(server))
         options = {**_SETTINGS, **programs.settings, **settings, "unix_socket_directories": str(folder)}
         if "output_plugin_libraries" in (folder / "data/postgresql.conf").read_text():  # only in recent releases
             options["output_plugin_libraries"] = plugin

@@ -159,20 +159,20 @@ def _install(
         ):
             assert installer.stdout
             try:
-                _report(name, installer.stdout, progress)
+                _relay_progress(name, installer.stdout, progress)
                 installer.wait(SILENCE_SECONDS)
             finally:
                 installer.kill()
                 installer.wait()
         if installer.returncode != 0:
-            raise _failure(name, log)
+            raise _installer_error(name, log)
         shutil.rmtree(target, ignore_errors=True)
         unfinished.rename(target)
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
 
 
-def _report(name: str, lines: IO[bytes], progress: Callable[[str], None]) -> None:
+def _relay_progress(name: str, lines: IO[bytes], progress: Callable[[str], None]) -> None:
     """Pass on the installer's progress until its output ends."""
     reported_at = None
     while select.select([lines], [], [], SILENCE_SECONDS)[0]:
@@ -191,7 +191,7 @@ def _report(name: str, lines: IO[bytes], progress: Callable[[str], None]) -> Non
     raise NotFetched(f"conda-forge has sent nothing of {name} for {SILENCE_SECONDS:g} s", CHECK_NETWORK)
 
 
-def _failure(name: str, log: Path) -> ClusterError:
+def _installer_error(name: str, log: Path) -> ClusterError:
     why = log.read_text(errors="replace").strip().rpartition("\n")[2] or "the installer was ended"
     is_full = shutil.disk_usage(log.parent).free < 1 << 20  # then the log had no room for the cause
     if is_full or "No space left" in why or "quota exceeded" in why:

@@ -118,7 +118,7 @@ class Children:
                 signal_to(process.pid, process.command.stop)
         with suppress(TimeoutError):
             async with asyncio.timeout(patience):
-                await _all_ended(processes)
+                await _wait_until_ended(processes)
         await asyncio.gather(*map(kill, processes))
 
     def _reap(self) -> None:
@@ -155,7 +155,7 @@ async def together(coroutines: Iterable[Coroutine[Any, Any, None]]) -> None:
         raise failures.exceptions[0] from None
 
 
-async def _all_ended(processes: Sequence[Process]) -> None:
+async def _wait_until_ended(processes: Sequence[Process]) -> None:
     for process in processes:
         await process.ended.wait()
 

@@ -54,7 +54,7 @@ class _NoMavenError(Exception):
 
 def find_jars(progress: Progress) -> tuple[Path, ...]:
     """The class path of a ZooKeeper server: an installed one, or else ours. Raises `ClusterError`."""
-    installed = _installed()
+    installed = _installed_jars()
     return installed if installed and _version(installed) >= _OLDEST else cached_jars(progress)
 
 
@@ -75,7 +75,7 @@ def _find_jars(progress: Progress) -> tuple[Path, ...]:
         try:
             _from_maven(missing)
         except _NoMavenError as error:
-            if found := _installed() or _from_debian(progress):
+            if found := _installed_jars() or _from_debian(progress):
                 return found
             raise ClusterError(
                 f"ZooKeeper's jars could not be fetched from Maven Central: {error}",
@@ -129,7 +129,7 @@ def _download(wanted: Sequence[str], directory: Path) -> list[Path]:
     return [directory / line for line in done.stdout.splitlines()]
 
 
-def _installed() -> tuple[Path, ...] | None:
+def _installed_jars() -> tuple[Path, ...] | None:
     if home := os.environ.get("ZOOKEEPER_HOME"):
         return tuple(sorted(Path(home).glob("lib/*.jar"))) or None
     return _debian_jars(Path("/usr/share/java"))

@@ -43,7 +43,7 @@ def text_of(path: Path, *, warn: bool = True) -> str:
     for start, method in _COMPRESSED.items():
         if data.startswith(start):
             raise BadInput(f"{path} is compressed with {method}", "Unpack it, or compress it with gzip.")
-    text = _decoded(data, path, warn).removesuffix("\x1a")  # the end-of-file mark of DOS
+    text = _decode(data, path, warn).removesuffix("\x1a")  # the end-of-file mark of DOS
     if "\n" not in text:
         return text.replace("\r", "\n")
     # In a file with both kinds of line ends, a carriage return may be part of a value
@@ -66,7 +66,7 @@ def _content(path: Path) -> bytes:
     return data
 
 
-def _decoded(data: bytes, path: Path, warn: bool) -> str:
+def _decode(data: bytes, path: Path, warn: bool) -> str:
     """Decode a file as Unicode, or else in the encoding that it declares, or as Windows-1252."""
     wide = _wide_encoding(data)
     try:

@@ -22,7 +22,7 @@ def is_dump(text: str) -> bool:
     return bool(_HEADER.search(text, 0, 4096))
 
 
-def adapted(statements: list[Statement]) -> list[Statement]:
+def adapt_dump(statements: list[Statement]) -> list[Statement]:
     """The statements of a dump, of which those of --clean may fail, as pg_dump's manual says."""
     found = []
     has_created = False

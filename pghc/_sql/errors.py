@@ -62,12 +62,12 @@ def advising_the_tool() -> Iterator[None]:
         raise
 
 
-def advised(remedy: str, statement: Statement) -> str:
+def with_tool_advice(remedy: str, statement: Statement) -> str:
     """The remedy, followed by `USE_THE_TOOL` if the statement belongs to a migration."""
     return f"{remedy} {USE_THE_TOOL}".strip() if statement.is_migration else remedy
 
 
-def explained(output: str, server: str, statement: Statement | None) -> BadInput | ClusterError:
+def explain_failure(output: str, server: str, statement: Statement | None) -> BadInput | ClusterError:
     """The error for psql's messages. ``statement``: the one that it ran, if that is the user's."""
     error = _ERROR.search(output)
     code, message = (error[1], error[2]) if error else ("", output)
@@ -75,7 +75,7 @@ def explained(output: str, server: str, statement: Statement | None) -> BadInput
     where = place(statement.file, _line(statement, message)) if statement else "the script"
     message = re.sub(r"(?m)^LINE \d+: ", "at: ", message).removesuffix(".")
     if not error and statement and statement.command.startswith("\\q"):
-        remedy = advised("See the condition of its \\if.", statement)
+        remedy = with_tool_advice("See the condition of its \\if.", statement)
         return BadInput(f"{where}: the script has given up", remedy, node=server)
     if code in _LOCKED:
         what = f"{server}: {where} waits for a lock that an open transaction holds"
@@ -100,7 +100,7 @@ def _remedy(code: str, message: str, statement: Statement | None) -> str:
     elif code == "3F000":
         advice = "Create that schema in an earlier file, with the objects that a platform such as Supabase puts there."
     if statement and statement.is_migration:
-        return advised(advice, statement)
+        return with_tool_advice(advice, statement)
     if advice in _LIMITS.values():
         return f"{advice} Remove that statement."
     return advice or "Correct the SQL."

@@ -16,12 +16,12 @@ from pghc.errors import BadInput
 Source = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 
 
-def runs(source: Source, is_wanted: Callable[[Path], bool] | None = None) -> list[str | list[Migration]]:
+def find_runs(source: Source, is_wanted: Callable[[Path], bool] | None = None) -> list[str | list[Migration]]:
     """Each text of ``source``, and for each path the files that one run of its tool applies. Raises `BadInput`."""
     if isinstance(source, list | tuple):
         found = []
         for item in source:
-            found += runs(item, is_wanted)
+            found += find_runs(item, is_wanted)
         return found
     if isinstance(source, str) and not _is_path(source):
         return [source]

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from pghc._sql import errors, roles, rules
-from pghc._sql.psql import Psql, Stopped, attempts, started
+from pghc._sql.psql import Psql, Stopped, ignore_errors_of, started
 from pghc._sql.scripts import CONNECT, Script
 from pghc._sql.statements import Statement
 
@@ -85,7 +85,7 @@ class PsqlSession:
             self.psql.send([*inputs, "reset session authorization; reset all;"])
         except Stopped as stop:
             failed = script.statements[stop.index - 1] if 0 < stop.index < len(inputs) else None
-            raise errors.explained(stop.output, self.server, failed) from None
+            raise errors.explain_failure(stop.output, self.server, failed) from None
         if self._keep_roles:
             self.execute(roles.take_powers_back(self._quoted_role))
 
@@ -94,7 +94,7 @@ class PsqlSession:
         try:
             return self.psql.send([commands])
         except Stopped as stop:
-            raise errors.explained(stop.output, self.server, None) from None
+            raise errors.explain_failure(stop.output, self.server, None) from None
 
     def value(self, query: str) -> Any:
         """The one value of a superuser's query, as JSON gives it."""
@@ -108,14 +108,14 @@ class PsqlSession:
         rows = "" if statement.rows is None else f"\n{statement.rows}\\."
         if not statement.sql:
             return statement.command + rows
-        if self._keep_roles and (about_roles := roles.kept(statement)):
+        if self._keep_roles and (about_roles := roles.adapt_role_statement(statement)):
             return about_roles
         sql = rules.in_one_transaction(statement) if in_transaction else None
         if sql is None:
-            sql = rules.adapted(statement, self._role)
+            sql = rules.adapt_statement(statement, self._role)
         if not sql:
             return ""
         # Unlike a semicolon, \g also sends a statement that lacks a closing parenthesis
         ending = statement.command or "\\g"
-        text = attempts([sql]) if statement.may_fail else f"{sql}\n{ending}{rows}"
+        text = ignore_errors_of([sql]) if statement.may_fail else f"{sql}\n{ending}{rows}"
         return f"reset session authorization;\n{text}\n{self._as_role}" if rules.needs_superuser(statement) else text

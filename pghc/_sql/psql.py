@@ -75,7 +75,7 @@ class Psql:
             return unsent[:0]
 
 
-def attempts(statements: Sequence[str]) -> str:
+def ignore_errors_of(statements: Sequence[str]) -> str:
     """The input that runs SQL statements and ignores their errors, also within a transaction."""
     lines = ["\\set ON_ERROR_STOP off", "\\set ON_ERROR_ROLLBACK on"]
     for sql in statements:

@@ -6,8 +6,8 @@ whatever would give a role more power than the owner has. All objects still belo
 
 from __future__ import annotations
 
-from pghc._sql.psql import attempts
-from pghc._sql.rules import NAME, NAMES, matches, names_in, replaced
+from pghc._sql.psql import ignore_errors_of
+from pghc._sql.rules import NAME, NAMES, matches, names_in, replace_group
 from pghc._sql.statements import Statement
 from pghc._sql.tokens import TokenKind, tokens
 
@@ -36,26 +36,28 @@ def take_powers_back(owner: str) -> str:
         reset session authorization; alter role {owner} nocreaterole nobypassrls;"""
 
 
-def kept(statement: Statement) -> str | None:
+def adapt_role_statement(statement: Statement) -> str | None:
     """psql's input for a statement about roles, grants or policies. None for any other statement.
 
     A dump names its roles but does not create them, so each role is created where it is first named. These
     statements may fail: the role may exist, or be one such as public or the superuser.
     """
     if found := matches(_POLICY, statement):
-        return f"{attempts(_creations(names_in(statement, found)))}\n{statement.sql}\n\\g"
+        return f"{ignore_errors_of(_creations(names_in(statement, found)))}\n{statement.sql}\n\\g"
     if found := matches(_ROLE, statement):
-        return attempts(_definition(statement, statement.sql[found.start(2) : found.end(2)], found.end()))
+        return ignore_errors_of(_definition(statement, statement.sql[found.start(2) : found.end(2)], found.end()))
     if found := matches(_MEMBERSHIP, statement):
         groups = matches(rf"grant ({NAMES})", statement)
         names = names_in(statement, found) + (names_in(statement, groups) if groups else [])
         grantor = matches(rf".*\b(granted by {NAME})", statement)
-        return attempts([*_creations(names), replaced(statement.sql, grantor, "") if grantor else statement.sql])
+        return ignore_errors_of(
+            [*_creations(names), replace_group(statement.sql, grantor, "") if grantor else statement.sql]
+        )
     found = matches(_PRIVILEGE, statement)
     if found and not matches(r".*\bon (?:database|tablespace|parameter|language) ", statement):
         creator = matches(rf"alter default privileges\b.*?\b(for (?:role|user) {NAMES})", statement)
-        sql = replaced(statement.sql, creator, "") if creator else statement.sql
-        return attempts([*_creations(names_in(statement, found)), sql])
+        sql = replace_group(statement.sql, creator, "") if creator else statement.sql
+        return ignore_errors_of([*_creations(names_in(statement, found)), sql])
     return None
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from functools import cache
 
-from pghc._sql.errors import advised
+from pghc._sql.errors import with_tool_advice
 from pghc._sql.statements import Statement, place
 from pghc.errors import BadInput
 
@@ -66,7 +66,7 @@ _IGNORED = re.compile(
 
 def matches(pattern: str, statement: Statement) -> re.Match[str] | None:
     """Match the keywords at the start of the statement."""
-    return _compiled(pattern).match(statement.shape)
+    return _compile_pattern(pattern).match(statement.shape)
 
 
 def check_command(statement: Statement) -> bool:
@@ -108,28 +108,28 @@ def fits_in_transaction(statement: Statement) -> bool:
     return not (statement.command or transaction_word(statement) or matches(_OUTSIDE_TRANSACTION, statement))
 
 
-def adapted(statement: Statement, role: str) -> str:
+def adapt_statement(statement: Statement, role: str) -> str:
     """The SQL for the present database, where ``role`` takes the place of all roles. Empty if it is left out."""
     sql = statement.sql
     if matches(_LEFT_OUT, statement):
         return ""
     if found := matches(rf"alter database ({NAME})", statement):
-        return replaced(sql, found, ':"DBNAME"')
+        return replace_group(sql, found, ':"DBNAME"')
     if found := matches(rf"(?:grant|revoke|alter default privileges)\b.*\b(?:to|from) ({NAMES})", statement):
         names = names_in(statement, found)
         ours = [name for name in names if name.strip('"').lower() in (role, "public", "current_user", "session_user")]
-        return replaced(sql, found, ", ".join(ours)) if ours else ""
+        return replace_group(sql, found, ", ".join(ours)) if ours else ""
     if found := matches(
         rf"create schema (?:if not exists )?(authorization )(?!current_|session_user){NAME}", statement
     ):
-        return replaced(sql, found, "")  # the schema has the name of that role
+        return replace_group(sql, found, "")  # the schema has the name of that role
     for pattern in (
         rf"alter\b(?!.*\brename\b).*\bowner to ({NAME})",
         rf"create schema [^(]*?\bauthorization ({NAME})",
         rf"(?:create|alter) policy\b(?![^(]*\brename\b)[^(]*?\bto (?!public\b)({NAMES})",
     ):
         if found := matches(pattern, statement):
-            return replaced(sql, found, "current_user")
+            return replace_group(sql, found, "current_user")
     return sql
 
 
@@ -144,26 +144,26 @@ def in_one_transaction(statement: Statement) -> str | None:
     word = transaction_word(statement)
     if word == "chain" or matches("prepare transaction", statement):
         what = f"{place(statement.file, statement.line)}: this statement cannot be part of one transaction"
-        raise BadInput(what, advised("Use plain BEGIN and COMMIT.", statement))
+        raise BadInput(what, with_tool_advice("Use plain BEGIN and COMMIT.", statement))
     if word:
         return blocks[word]
     if matches(r"vacuum\b|set transaction\b", statement):
         return ""
     found = matches(_CONCURRENTLY, statement)
-    return replaced(statement.sql, found, "") if found else None
+    return replace_group(statement.sql, found, "") if found else None
 
 
 def names_in(statement: Statement, found: re.Match[str]) -> list[str]:
     """The names in the first group of a match, which is a list of roles, as the statement spells them."""
-    names = _compiled(rf"(?:group )?({NAME})").finditer(statement.shape, found.start(1), found.end(1))
+    names = _compile_pattern(rf"(?:group )?({NAME})").finditer(statement.shape, found.start(1), found.end(1))
     return [statement.sql[name.start(1) : name.end(1)] for name in names]
 
 
-def replaced(sql: str, found: re.Match[str], new: str) -> str:
+def replace_group(sql: str, found: re.Match[str], new: str) -> str:
     """The SQL with ``new`` in place of the first group of a match in its shape."""
     return sql[: found.start(1)] + new + sql[found.end(1) :]
 
 
 @cache
-def _compiled(pattern: str) -> re.Pattern[str]:
+def _compile_pattern(pattern: str) -> re.Pattern[str]:
     return re.compile(pattern.replace(" ", r"\s++"), re.IGNORECASE | re.DOTALL)

@@ -14,7 +14,7 @@ from pathlib import Path
 from pghc._sql import dumps, rules
 from pghc._sql.decoding import text_of
 from pghc._sql.errors import USE_THE_TOOL, advising_the_tool
-from pghc._sql.files import Source, runs
+from pghc._sql.files import Source, find_runs
 from pghc._sql.migrations import liquibase, marks, settings
 from pghc._sql.migrations.tools import Migration, Section, Tool
 from pghc._sql.statements import Statement, place, split
@@ -47,7 +47,7 @@ def read(source: Source | Script) -> Script:
         return source
     statements: list[Statement] = []
     is_plain_text = True
-    for run in runs(source):
+    for run in find_runs(source):
         script = read_text(run, "") if isinstance(run, str) else read_files(run)
         statements += [_RESET, *script.statements] if statements else script.statements
         is_plain_text = is_plain_text and script.is_plain_text
@@ -73,7 +73,7 @@ def read_files(migrations: list[Migration], sql_of: Callable[[Path], str] = text
         if statements:
             # Sqitch starts a new psql for each script
             statements.append(Statement(file, 1, command=CONNECT) if migration.tool is Tool.SQITCH else _RESET)
-            inherited = settings.inherited(migration, migrations[index - 1], latest)
+            inherited = settings.inherited_settings(migration, migrations[index - 1], latest)
         latest = inherited + [replace(each, is_migration=not migration.is_named) for each in script.statements]
         statements += latest
     return Script(tuple(statements))
@@ -82,14 +82,14 @@ def read_files(migrations: list[Migration], sql_of: Callable[[Path], str] = text
 def _script(sections: list[Section], file: str) -> Script:
     statements: list[Statement] = []
     for section in sections:
-        statements += _applied(section, file)
+        statements += _section_statements(section, file)
     _check_blocks(statements)
     has_tool = any(section.in_transaction is not None for section in sections)
     is_for_psql = any(statement.command or rules.transaction_word(statement) for statement in statements)
     return Script(tuple(_with_one_database(statements)), is_plain_text=not (file or has_tool or is_for_psql))
 
 
-def _applied(section: Section, file: str) -> list[Statement]:
+def _section_statements(section: Section, file: str) -> list[Statement]:
     """The statements of a section, with the transaction and the condition that its tool would put around them."""
     statements = _statements(section.text, file, section.line, ())
     if not statements:
@@ -142,7 +142,9 @@ def _statements(text: str, file: str, first_line: int, including: tuple[Path, ..
             if not name or rules.check_command(statement):
                 statements.append(statement)
         elif name in ("\\i", "\\include", "\\ir", "\\include_relative"):
-            path = _found(argument.rstrip("; ").strip("'"), statement, beside=name in ("\\ir", "\\include_relative"))
+            path = _find_file(
+                argument.rstrip("; ").strip("'"), statement, beside=name in ("\\ir", "\\include_relative")
+            )
             if path.resolve() in including:
                 raise BadInput(f"{place(file, statement.line)}: {path} includes itself", "Remove that command.")
             statements += _statements(text_of(path), str(path), 1, including)
@@ -160,7 +162,7 @@ def _statements(text: str, file: str, first_line: int, including: tuple[Path, ..
             statements.append(_with_found_file(statement) if name.lower() == "\\copy" else statement)
     if open_conditions:
         raise BadInput(f"{place(file, open_conditions[-1].line)}: this \\if is never closed", "Add \\endif.")
-    return dumps.adapted(statements) if dumps.is_dump(text) else statements
+    return dumps.adapt_dump(statements) if dumps.is_dump(text) else statements
 
 
 def _check_placeholders(statements: list[Statement]) -> None:
@@ -174,7 +176,7 @@ def _check_placeholders(statements: list[Statement]) -> None:
             warnings.warn(f"{where}: the placeholder {found[0]} is not replaced.", stacklevel=2)
 
 
-def _found(name: str, statement: Statement, *, beside: bool = False) -> Path:
+def _find_file(name: str, statement: Statement, *, beside: bool = False) -> Path:
     """The file that a command names. psql looks in the current folder, but authors often mean that of the script."""
     path = Path(os.path.expanduser(name))  # noqa: PTH111 (that of pathlib raises for an unknown user)
     if not beside and path.is_file():
@@ -189,7 +191,7 @@ def _with_found_file(copy: Statement) -> Statement:
     found = re.search(r"\bfrom\s+('(?:[^']|'')*'|[^\s;]+)", copy.command, re.IGNORECASE)
     if copy.rows is not None or not found:
         return copy
-    path = str(_found(found[1].strip("'").replace("''", "'"), copy).absolute()).replace("'", "''")
+    path = str(_find_file(found[1].strip("'").replace("''", "'"), copy).absolute()).replace("'", "''")
     return replace(copy, command=f"{copy.command[: found.start(1)]}'{path}'{copy.command[found.end(1) :]}")
 
 

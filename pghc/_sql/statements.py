@@ -89,7 +89,7 @@ class _Splitter:
             self._advance(self.rows_ahead.stop)
             self.rows_ahead = range(0)
             return Statement(self.file, line)
-        command, end = _ending(self.text, end)
+        command, end = _read_terminator(self.text, end)
         rows = self._rows(sql or command, end) if _HAS_ROWS.match(shape or command) else None
         self._advance(end)
         return Statement(self.file, line, sql, shape, command, rows)
@@ -116,15 +116,15 @@ class _Splitter:
                 word = token.content
                 if blocks and word in ("begin", "case", "end"):
                     blocks += -1 if word == "end" else 1
-                elif word == "begin" and _ROUTINE.match(_joined(pieces, text[copied : token.start])):
+                elif word == "begin" and _ROUTINE.match(_join_shape(pieces, text[copied : token.start])):
                     blocks = 1
             elif token.kind in ENCLOSED:
                 if not token.is_closed or token.end > end:
                     what = f"{self._place(token.start)}: the {token.opening} is never closed"
                     raise BadInput(what, "Close it. The file may also be incomplete.")
-                pieces += [text[copied : token.start], _masked(token)]
+                pieces += [text[copied : token.start], _mask_token(token)]
                 copied = token.end
-        return _joined(pieces, text[copied:end])
+        return _join_shape(pieces, text[copied:end])
 
     def _rows(self, copy: str, end_of_copy: int) -> str:
         """Read the rows of a COPY ahead. They begin on the next line, or after those of an earlier COPY in its line."""
@@ -146,11 +146,11 @@ class _Splitter:
         return place(self.file, self.line + self.text.count("\n", self.at, position))
 
 
-def _joined(pieces: list[str], last: str) -> str:
+def _join_shape(pieces: list[str], last: str) -> str:
     return "".join([*pieces, last]).replace("\ufeff", " ")
 
 
-def _masked(token: Token) -> str:
+def _mask_token(token: Token) -> str:
     """The token as it stands in a shape: spaces for a comment, and underscores for quoted text."""
     if token.kind is TokenKind.COMMENT:
         return " " * len(token.text)
@@ -158,7 +158,7 @@ def _masked(token: Token) -> str:
     return quote + "_" * (len(token.text) - 2) + quote
 
 
-def _ending(text: str, at: int) -> tuple[str, int]:
+def _read_terminator(text: str, at: int) -> tuple[str, int]:
     """The backslash command at ``at``, which is empty for a semicolon, and the position after either."""
     if text.startswith("\\;", at):
         return "", at + 2

@@ -62,9 +62,9 @@ class Token(NamedTuple):
         quote = opening[-1]
         inside = inside[:-1] if self.is_closed else inside
         if self.has_escapes:
-            return _BACKSLASH_ESCAPE.sub(_unescaped, inside)
+            return _BACKSLASH_ESCAPE.sub(_unescape, inside)
         inside = inside.replace(quote + quote, quote)
-        return _UNICODE_ESCAPE.sub(_unescaped, inside) if "&" in opening else inside
+        return _UNICODE_ESCAPE.sub(_unescape, inside) if "&" in opening else inside
 
 
 _LETTER = r"(?:[a-z_]|[^\x00-\x7f\s\ufeff])"  # Postgres takes every character beyond ASCII for a letter
@@ -104,12 +104,14 @@ def tokens(text: str, start: int = 0, *, standard_strings: bool = True) -> Itera
     """
     while found := _START.search(text, start):
         kind = _KINDS[str(found.lastgroup)]
-        token = _enclosed(kind, found, standard_strings) if kind in ENCLOSED else Token(kind, found[0], found.start())
+        token = (
+            _read_enclosed(kind, found, standard_strings) if kind in ENCLOSED else Token(kind, found[0], found.start())
+        )
         yield token
         start = found.start() + len(token.text)
 
 
-def _enclosed(kind: TokenKind, found: re.Match[str], standard_strings: bool) -> Token:
+def _read_enclosed(kind: TokenKind, found: re.Match[str], standard_strings: bool) -> Token:
     """The quoted text or the comment whose opening was found."""
     text, opening = found.string, found[0]
     has_escapes = opening in ("e'", "E'") or (opening == "'" and not standard_strings)
@@ -140,7 +142,7 @@ def _end_of_comment(opening: re.Match[str]) -> int | None:
     return None
 
 
-def _unescaped(escape: re.Match[str]) -> str:
+def _unescape(escape: re.Match[str]) -> str:
     """The character for an escape of either kind of string."""
     code = escape[0][1:]
     if len(code) <= 3 and code[0] in "01234567":

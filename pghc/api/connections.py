@@ -35,11 +35,11 @@ class Connection(HttpToolsProtocol):
         super().data_received(data)
 
     def on_response_complete(self) -> None:
-        self._stop()
+        self._reset_limits()
         super().on_response_complete()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._stop()
+        self._reset_limits()
         super().connection_lost(exc)
 
     def timeout_keep_alive_handler(self) -> None:
@@ -48,7 +48,7 @@ class Connection(HttpToolsProtocol):
     def send_400_response(self, msg: str) -> None:
         self._refuse(400, msg)
 
-    def _stop(self) -> None:
+    def _reset_limits(self) -> None:
         self._head_bytes = 0
         if self._timer:
             self._timer.cancel()

@@ -24,7 +24,7 @@ SWAGGER = f"{NOTHING}; style-src 'self' 'unsafe-inline'; img-src 'self' data:; c
 
 def add_to(app: FastAPI, settings: Settings) -> None:
     """Add the pages to a node's application. Their addresses are relative, so they work under a path prefix."""
-    front = _front(app.summary or "", settings.live_page)
+    front = _front_page(app.summary or "", settings.live_page)
     docs = bytes(
         get_swagger_ui_html(
             openapi_url="openapi.json",
@@ -56,7 +56,7 @@ def _hash(inline: str) -> str:
     return f"'sha256-{b64encode(sha256(inline.encode()).digest()).decode()}'"
 
 
-def _front(summary: str, live_page: str) -> str:
+def _front_page(summary: str, live_page: str) -> str:
     live = (
         f'<a href="{escape(live_page)}">The live page</a> shows the regions at work.'
         if live_page

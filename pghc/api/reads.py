@@ -69,7 +69,7 @@ class Reads:
 
     def _read(self, what: Callable[[Reader], T], position: int) -> T:
         failure: PghcError | None = None
-        for name in self._in_turn():
+        for name in self._servers_in_turn():
             reader, wait = (self._primary, PATIENT) if name == self.primary else (self._readers[name], BRIEF)
             try:
                 if position:
@@ -78,13 +78,13 @@ class Reads:
             except (Unavailable, Behind) as error:
                 failure = error
                 if isinstance(error, Unavailable):
-                    self._observed(name, None)
+                    self._record_cursor(name, None)
         assert failure
         if isinstance(failure, Behind) and self._is_nowhere(position):
             raise NeverGiven(f"no region has an entry {position}", "A new chain has begun. Read without a position")
         raise failure
 
-    def _in_turn(self) -> list[str]:
+    def _servers_in_turn(self) -> list[str]:
         """Replicas in turn, then the primary. Servers that did not answer the last time come last."""
         replicas = [name for name in self._readers if name != self.primary]
         turn = next(self._turns) % max(len(replicas), 1)
@@ -128,10 +128,12 @@ class Reads:
         """Look at all servers repeatedly, until cancelled."""
         loop = asyncio.get_running_loop()
         while True:
-            await asyncio.gather(*(loop.run_in_executor(self._threads, self._look, name) for name in self._readers))
+            await asyncio.gather(
+                *(loop.run_in_executor(self._threads, self._poll_cursor, name) for name in self._readers)
+            )
             await asyncio.sleep(OBSERVE if self.readable else BRIEF)
 
-    def _look(self, name: str) -> None:
+    def _poll_cursor(self, name: str) -> None:
         cursor = None
         try:
             cursor = (self._primary if name == self.primary else self._readers[name]).cursor()
@@ -139,9 +141,9 @@ class Reads:
             pass
         except Exception:  # such as a database without its schema: it may come
             log.exception("cannot be observed", extra={"fields": {"node": name}})
-        self._observed(name, cursor)
+        self._record_cursor(name, cursor)
 
-    def _observed(self, name: str, cursor: Cursor | None) -> None:
+    def _record_cursor(self, name: str, cursor: Cursor | None) -> None:
         if (cursor is None) is not (self.cursors.get(name) is None):
             log.info("answers" if cursor else "does not answer", extra={"fields": {"node": name}})
         self.cursors[name] = cursor

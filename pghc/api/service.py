@@ -73,14 +73,14 @@ class Service:
         while not self._opened:
             retry = False
             try:
-                self._users, self._opened = await loop.run_in_executor(self._threads, self._open_both)
+                self._users, self._opened = await loop.run_in_executor(self._threads, self._open_users_and_writer)
                 self.metrics.writer_open.set(1)
             except PghcError as error:
                 retry = isinstance(error, Unavailable | Indefinite | ClusterError)
-                self._not_open(error.what, error.remedy)
+                self._note_open_failure(error.what, error.remedy)
             except Exception as error:
                 log.exception("writer cannot be opened")
-                self._not_open(f"{type(error).__name__}: {error}", "Correct it and restart the API node")
+                self._note_open_failure(f"{type(error).__name__}: {error}", "Correct it and restart the API node")
             self._tried.set()
             if not self._opened:
                 log.warning("writer not open", extra={"fields": {"error": self._trouble.what}})
@@ -89,11 +89,11 @@ class Service:
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, LATER)
 
-    def _not_open(self, why: str, remedy: str) -> None:
+    def _note_open_failure(self, why: str, remedy: str) -> None:
         what = f"{self.view.region}: the writer {self.writer} is not open: {why}; nothing was written"
         self._trouble = Unavailable(what, remedy)
 
-    def _open_both(self) -> tuple[Users, Writer]:
+    def _open_users_and_writer(self) -> tuple[Users, Writer]:
         with ExitStack() as stack:
             users = stack.enter_context(Users(self.view))
             writer = open_writer(self.writer, self.view, self.metrics.step)
@@ -129,11 +129,11 @@ class Service:
             raise Unavailable(what, "Send more slowly")
         self._open += 1
         try:
-            return await self._ask(writer, request_id)
+            return await self._submit_and_wait(writer, request_id)
         finally:
             self._open -= 1
 
-    async def _ask(self, writer: Writer, request_id: str) -> Row:
+    async def _submit_and_wait(self, writer: Writer, request_id: str) -> Row:
         pending: Future[Any]
         if isinstance(writer, Submits):
             pending, patience = writer.submit_many([request_id], self.timeout), self.timeout

@@ -18,7 +18,7 @@ from rich.text import Text
 from pghc.cli import interrupts, terminal
 from pghc.errors import BadInput
 from pghc.explore._analysis.summary import Summary
-from pghc.explore._exploration import Exploration, caution
+from pghc.explore._exploration import Exploration, other_databases_warning
 from pghc.explore._model.anomaly import Finding
 from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._report.html import PAGE_TITLE, html_page
@@ -51,7 +51,7 @@ def run(exploration: Exploration, *, replays: bool, json: bool, everything: bool
             if json:  # the analysis is lazy, and a large one needs the progress bar, too
                 put = partial(terminal.put_json, as_json(summary, replays=replays))
             else:
-                put = partial(_put_all, list(Page(summary, everything=everything, replays=replays).paragraphs()))
+                put = partial(_put_paragraphs, list(Page(summary, everything=everything, replays=replays).paragraphs()))
             progress.close()
             try:
                 put()
@@ -74,7 +74,7 @@ def run_once(exploration: Exploration, *, json: bool) -> int:
     if json:
         terminal.put_json(look.json())
     else:
-        _put_all(look.paragraphs())
+        _put_paragraphs(look.paragraphs())
     return 2 if any(isinstance(effect, BadInput) for effect in look.effects.values()) else 0
 
 
@@ -115,7 +115,7 @@ def _write_page(path: Path, page: str) -> None:
 def _confirm_variables(exploration: Exploration) -> None:
     """Warn of environment variables that may name another database. On a terminal, ask whether to continue."""
     if variables := exploration.other_databases:
-        terminal.note(caution(variables), style="yellow")
+        terminal.note(other_databases_warning(variables), style="yellow")
         if os.isatty(0) and os.isatty(2) and not typer.confirm("Run the commands anyway?", err=True):
             raise BadInput("no command has run", f"Run `unset {' '.join(variables)}`, and try again.")
 
@@ -172,16 +172,16 @@ def _showing_progress(stages: int) -> Iterator[Listener]:
             ended.set()
 
 
-def _put_all(paragraphs: Iterable[Paragraph]) -> None:
+def _put_paragraphs(paragraphs: Iterable[Paragraph]) -> None:
     for index, paragraph in enumerate(paragraphs):
         if index:
             terminal.out.print()
-        _put(paragraph)
+        _put_paragraph(paragraph)
 
 
-def _put(paragraph: Paragraph) -> None:
+def _put_paragraph(paragraph: Paragraph) -> None:
     for spans in paragraph.lines:
-        text = Text("\n".join(map(_wrapped, plain(spans).split("\n"))) if paragraph.is_prose else plain(spans))
+        text = Text("\n".join(map(_wrap_line, plain(spans).split("\n"))) if paragraph.is_prose else plain(spans))
         start = 0
         for words, role in spans:
             if role:
@@ -190,7 +190,7 @@ def _put(paragraph: Paragraph) -> None:
         terminal.out.print(text)
 
 
-def _wrapped(line: str) -> str:
+def _wrap_line(line: str) -> str:
     """The line within the terminal's width. What is left over stands further in."""
     indent = line[: len(line) - len(line.lstrip())]
     first, *others = terminal.wrapped(line.lstrip(), terminal.out, indent and f"{indent}   ").split("\n")

@@ -37,7 +37,7 @@ def _link_jupyter_server_extension(server: ServerApp) -> None:
     """Before the server makes its parts: copy the lessons, and change the defaults of its settings."""
     lessons._use_our_files()
     os.environ[SERVER_VARIABLE] = str(os.getpid())
-    defaults = lessons._for_students()
+    defaults = lessons._settings_for_students()
     if page := _deliver_lessons(server):
         defaults["ServerApp.default_url"] = defaults["LabApp.default_url"] = f"/lab/tree/{quote(page)}"
     _set_defaults(server, defaults)

@@ -73,7 +73,7 @@ def update(directory: Path, source: Path, release: str) -> Copy:
     directory holds something else or cannot be written.
     """
     try:
-        record = _record(directory)
+        record = _read_record(directory)
         if record is None:
             return Copy(directory)
         files = dict(_files(source))
@@ -81,7 +81,7 @@ def update(directory: Path, source: Path, release: str) -> Copy:
         if START in files:
             page = with_earlier_lessons(files[START].decode(), _earlier_lessons(directory, files), files)
             files[START] = page.encode()
-        written = {name: _place(directory, record, name, content, release) for name, content in files.items()}
+        written = {name: _update_file(directory, record, name, content, release) for name, content in files.items()}
         new = {name: place for name, place in written.items() if place}
         kept = {name: place for name, place in new.items() if place != name}
         return Copy(directory, release, len(new), kept, _start_page(directory, record))
@@ -91,7 +91,7 @@ def update(directory: Path, source: Path, release: str) -> Copy:
         raise BadInput(what, ELSEWHERE) from error
 
 
-def _place(directory: Path, record: Record, name: str, content: bytes, release: str) -> str | None:
+def _update_file(directory: Path, record: Record, name: str, content: bytes, release: str) -> str | None:
     """Bring one file up to date. Returns the name under which it was written, or None if it was not."""
     path = directory / name
     digest = sha256(content).hexdigest()
@@ -102,11 +102,11 @@ def _place(directory: Path, record: Record, name: str, content: bytes, release: 
         return None  # the reader has this version, or changed it
     record[name] = [*versions, digest]
     if changed:
-        path = _beside(path, content, release)
+        path = _free_path_beside(path, content, release)
         _write(path, content)
-        _save(directory, record)
+        _save_record(directory, record)
     else:
-        _save(directory, record)
+        _save_record(directory, record)
         _write(path, content)
     return str(path.relative_to(directory))
 
@@ -172,7 +172,7 @@ def _for_the_reader(notebook: bytes, number: str) -> bytes:
     return json.format(json.encode(content), indent=1)
 
 
-def _record(directory: Path) -> Record | None:
+def _read_record(directory: Path) -> Record | None:
     """Read the copy's record, which is empty for a new directory. None if the lessons are not our copy."""
     if (directory / RECORD).exists():
         try:
@@ -189,7 +189,7 @@ def _record(directory: Path) -> Record | None:
     return {}
 
 
-def _save(directory: Path, record: Record) -> None:
+def _save_record(directory: Path, record: Record) -> None:
     _write(directory / RECORD, json.format(json.encode(record), indent=1))
 
 
@@ -200,7 +200,7 @@ def _digest(path: Path) -> str | None:
     return "no file" if os.path.lexists(path) else None
 
 
-def _beside(path: Path, content: bytes, release: str) -> Path:
+def _free_path_beside(path: Path, content: bytes, release: str) -> Path:
     """A free name for the new version beside a changed file: 02-chain.1.2.ipynb, then 02-chain.1.2-2.ipynb."""
     names = (path.with_name(f"{path.stem}.{release}{f'-{n}' if n > 1 else ''}{path.suffix}") for n in count(1))
     return next(name for name in names if _digest(name) in (None, sha256(content).hexdigest()))

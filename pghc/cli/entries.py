@@ -87,7 +87,7 @@ def append(
 
 
 def tail(view: View, last: int, follow: bool, everything: bool, json: bool) -> None:
-    with _locks.explaining(view), Store(view) as store:
+    with _locks.naming_lock_holders(view), Store(view) as store:
         for turn, rows in enumerate(_arrivals(store, last, prefix=not everything)):
             put_rows(rows, view, json, header=not turn)
             if not follow:
@@ -131,7 +131,7 @@ def put_rows(rows: Iterable[Row], view: View, json: bool, *, header: bool = True
 def verify(cluster: Backend, region: str | None, last: int | None, json: bool) -> int:
     names = cluster.topology.names
     each: dict[str, Verdict] = {}
-    with terminal.bar("verifying"), _locks.explaining(view_of(cluster, region)):
+    with terminal.bar("verifying"), _locks.naming_lock_holders(view_of(cluster, region)):
         if region:
             with Primary(view_of(cluster, region), timeout=60) as reader:
                 whole = audit(reader, last)

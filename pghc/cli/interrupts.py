@@ -35,9 +35,9 @@ def install() -> None:
     global _installed
     _installed = True
     for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, _signalled)
+        signal.signal(number, _handle_signal)
     if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, _signalled)
+        signal.signal(signal.SIGHUP, _handle_signal)
     signal.signal(signal.SIGALRM, _timer_expired)
     sys.unraisablehook = _print_unless_interruption
 
@@ -124,7 +124,7 @@ def farewell() -> str:
     return f"Interrupted. {left[0].upper()}{left[1:]}{'' if left.endswith(('.', '`')) else '.'}"
 
 
-def _signalled(number: int, _frame: FrameType | None) -> None:
+def _handle_signal(number: int, _frame: FrameType | None) -> None:
     global code, _deadline
     if code:
         say("Still cleaning up. This ends by itself.\n")
@@ -145,7 +145,7 @@ def _timer_expired(_number: int, _frame: FrameType | None) -> None:
     """Each second after a signal, raise it again if it was lost: finalizers and some libraries ignore exceptions."""
     global _raised
     if time.monotonic() >= _deadline + _extra:
-        _overdue()
+        _exit_overdue()
     signal.alarm(1)
     if sys.exception() is None:  # a clean-up would be handling one
         _raised = False
@@ -159,7 +159,7 @@ def _print_unless_interruption(lost: sys.UnraisableHookArgs) -> None:
         sys.__unraisablehook__(lost)
 
 
-def _overdue() -> NoReturn:
+def _exit_overdue() -> NoReturn:
     """End the process at once with a message, because its `Limit` or its time for the clean-up has passed."""
     if not code and _limit:
         last = _limit.last_words()

@@ -63,7 +63,7 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
 
 def jupyter(lessons: Path, port: int, *, browser: bool, first: str = copies.START) -> dict[str, object]:
     """JupyterLab's settings for one student on one machine: no news, no updates, no hints for administrators."""
-    return _for_students() | {
+    return _settings_for_students() | {
         "PGHC.lessons": lessons.resolve(),
         "PGHC.print_address": True,
         "ServerApp.ip": "127.0.0.1",
@@ -82,7 +82,7 @@ def jupyter(lessons: Path, port: int, *, browser: bool, first: str = copies.STAR
     }
 
 
-def _for_students() -> dict[str, object]:
+def _settings_for_students() -> dict[str, object]:
     """The settings of every server that delivers the lessons, whoever starts it."""
     import zmq
 

@@ -51,13 +51,13 @@ def psql(cluster: Backend, where: str | None, admin: bool, arguments: Sequence[s
     program = find_psql(terminal.note)
     theirs = {option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar}  # for other servers
     others = {name: value for name, value in os.environ.items() if name not in theirs}
-    os.execve(program, [program, *arguments], others | _postgres(view, node, admin))  # noqa: S606 (no shell is wanted)
+    os.execve(program, [program, *arguments], others | _libpq_variables(view, node, admin))  # noqa: S606 (no shell is wanted)
 
 
 def put_variables(view: View, admin: bool, json: bool) -> None:
     """Print what a client in the view's region needs. Other regions' addresses lead through the delayed links."""
     who = view.credentials
-    variables = _postgres(view, view.primary(), admin) | {
+    variables = _libpq_variables(view, view.primary(), admin) | {
         "NODE_ID": view.primary(),
         "DATABASE_URL": _url(view, view.primary(), admin),
         **{
@@ -106,7 +106,7 @@ def random_faults(cluster: Backend, seconds: float, seed: int) -> None:
     terminal.say("All faults are healed.")
 
 
-def _postgres(view: View, node: str, admin: bool) -> dict[str, str]:
+def _libpq_variables(view: View, node: str, admin: bool) -> dict[str, str]:
     options = view.conninfo(node, admin=admin)
     names = {"PGHOST": "host", "PGPORT": "port", "PGDATABASE": "dbname", "PGUSER": "user", "PGPASSWORD": "password"}
     names |= {"PGSSLMODE": "sslmode", "PGCONNECT_TIMEOUT": "connect_timeout"}

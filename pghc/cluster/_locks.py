@@ -63,7 +63,7 @@ def ask(view: View, node: str, condition: str) -> str:
     return ""
 
 
-def blocked(node: str, transactions: str) -> Blocked:
+def blocked_error(node: str, transactions: str) -> Blocked:
     """The error for a statement on ``node`` that has waited too long for these ``transactions``."""
     named = f" ({transactions})" if transactions else ""
     return Blocked(f"{node}: a statement waits for an open transaction{named}", REMEDY, node=node)
@@ -81,7 +81,7 @@ def warn_of_waits(views: Sequence[View]) -> None:
 
 
 @contextmanager
-def explaining(view: View) -> Iterator[None]:
+def naming_lock_holders(view: View) -> Iterator[None]:
     """Name a lock's holder in the block's error, if a server seems silent because a statement waits for that lock."""
     try:
         yield

@@ -43,7 +43,7 @@ def zookeeper(view: View, *, session: float | None = None) -> Iterator[Client]:
         client.end()
 
 
-class _Named(BoundedConnection):
+class _NodeConnection(BoundedConnection):
     """A connection that marks its errors with its server, because a block may use connections to several."""
 
     seconds = PATIENCE_SECONDS
@@ -64,16 +64,18 @@ def connected(view: View, node: str, **options: str) -> Iterator[Connection]:
     ``options``: those of libpq, such as another ``dbname``.
     """
     try:
-        with _Named.connect(**libpq_options(view.conninfo(node, admin=True) | options), autocommit=True) as connection:
+        with _NodeConnection.connect(
+            **libpq_options(view.conninfo(node, admin=True) | options), autocommit=True
+        ) as connection:
             connection.node = node
             yield connection
     except psycopg.Error as error:
         failed = vars(error).get("node") or node
         if isinstance(error, psycopg.errors.LockNotAvailable):
-            raise _locks.blocked(failed, _locks.ask(view, failed, _locks.LONG_OPEN)) from error
+            raise _locks.blocked_error(failed, _locks.ask(view, failed, _locks.LONG_OPEN)) from error
         is_unanswered = "node" in vars(error) and error.sqlstate is None  # a statement, and not the login
         if is_unanswered and (holders := _locks.ask(view, failed, _locks.WAITED_FOR)):
-            raise _locks.blocked(failed, holders) from error
+            raise _locks.blocked_error(failed, holders) from error
         remedy = "See `pghc status`; `pghc up`, then the same again"
         if isinstance(error, OTHER_SCHEMA):
             remedy = "The lab's tables were changed by hand. A new chain restores them: `pghc begin`"

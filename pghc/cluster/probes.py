@@ -95,7 +95,7 @@ def _ask_postgres(node: Node, view: View, seconds: float) -> str:
         kept = connection.execute(_KEPT, (KEPT << 20,)).fetchall()
     detail = f"{row[0]} of {row[1]} subscriptions at work" if row else ""
     by_hand = [f"changed by hand: {schema_drift.summary(changed)}"] if changed else []
-    return "; ".join([detail, *by_hand, *(_kept(*each) for each in kept)])
+    return "; ".join([detail, *by_hand, *(_describe_lagging_slot(*each) for each in kept)])
 
 
 _AT_WORK = f"select count(pid), count(distinct subid) from pg_stat_subscription join {SUBSCRIPTIONS} s on s.oid = subid"
@@ -105,7 +105,7 @@ _KEPT = """select slot_name, wal_status = 'lost', (pg_current_wal_lsn() - restar
            order by slot_name"""
 
 
-def _kept(slot: str, lost: bool, megabytes: int | None) -> str:
+def _describe_lagging_slot(slot: str, lost: bool, megabytes: int | None) -> str:
     """The words of `pghc status` for a slot whose reader lags far behind."""
     if lost:
         return f"has given up {slot}, {postgres_settings.SLOT_MB} MB behind: `pghc up`"

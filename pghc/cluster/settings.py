@@ -58,10 +58,10 @@ def postgres_conf(
     if node.role == "replica":
         settings["primary_conninfo"] = f"service={topology.region(node.region).primary}"
         settings["primary_slot_name"] = identifier(node.name)
-    return "".join(f"{name} = {_quoted(value)}\n" for name, value in settings.items())
+    return "".join(f"{name} = {_quote_setting(value)}\n" for name, value in settings.items())
 
 
-def _quoted(value: str | int) -> str:
+def _quote_setting(value: str | int) -> str:
     return str(value) if isinstance(value, int) else "'" + value.replace("'", "''") + "'"
 
 

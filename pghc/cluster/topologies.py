@@ -46,7 +46,7 @@ def parse(data: Mapping[str, Any], source: str = "topology") -> Topology:
     tables = data.get("regions")
     if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
         raise bad("regions must be a list of tables, [[regions]]")
-    regions = tuple(_region(number, table, bad) for number, table in enumerate(tables, 1))
+    regions = tuple(_parse_region(number, table, bad) for number, table in enumerate(tables, 1))
     if not MIN_REGIONS <= len(regions) <= MAX_REGIONS:
         raise bad(f"there must be {MIN_REGIONS} to {MAX_REGIONS} regions, not {len(regions)}")
     names = [region.name for region in regions]
@@ -55,10 +55,10 @@ def parse(data: Mapping[str, Any], source: str = "topology") -> Topology:
     delays = data.get("delays_ms", {})
     if not isinstance(delays, dict):
         raise bad('delays_ms must be a table of "a b" = milliseconds')
-    return Topology(regions, _delays(delays, names, bad))
+    return Topology(regions, _parse_delays(delays, names, bad))
 
 
-def _region(number: int, table: Mapping[str, Any], bad: Bad) -> Region:
+def _parse_region(number: int, table: Mapping[str, Any], bad: Bad) -> Region:
     known = "name", "city", "latitude", "longitude", "replicas"
     name = table.get("name")
     if unknown := set(table) - set(known):
@@ -78,7 +78,7 @@ def _region(number: int, table: Mapping[str, Any], bad: Bad) -> Region:
     return Region(name, city, float(table["latitude"]), float(table["longitude"]), int(replicas))
 
 
-def _delays(table: Mapping[str, Any], names: list[str], bad: Bad) -> dict[Pair, float]:
+def _parse_delays(table: Mapping[str, Any], names: list[str], bad: Bad) -> dict[Pair, float]:
     both_ways: dict[Pair, float] = {}
     one_way: dict[Pair, float] = {}
     for key, delay in table.items():

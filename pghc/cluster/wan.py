@@ -82,7 +82,7 @@ class Wan:
         """
         target = self.topology.node(node).region
 
-        def accept() -> _End:
+        def accept() -> _ProxySocket:
             connection = _ProxiedConnection(
                 self._links[source, target], self._links[target, source], upstream, self._connections
             )
@@ -181,9 +181,9 @@ class _DelayLine:
 
     def _arm(self) -> None:
         if self._timer is None and self.state == "open" and self._under_way:
-            self._timer = self._loop.call_at(self._under_way[0][0] - AHEAD, self._arrive)
+            self._timer = self._loop.call_at(self._under_way[0][0] - AHEAD, self._deliver_due)
 
-    def _arrive(self) -> None:
+    def _deliver_due(self) -> None:
         self._timer = None
         horizon = self._loop.time() + AHEAD
         try:
@@ -197,7 +197,9 @@ class _DelayLine:
 class _Pipe:
     """One direction of one connection: from the socket ``source`` over a link to the socket ``sink``."""
 
-    def __init__(self, link: _DelayLine, source: _End, sink: _End, on_mark: Callable[[_LinkSignal], None]) -> None:
+    def __init__(
+        self, link: _DelayLine, source: _ProxySocket, sink: _ProxySocket, on_mark: Callable[[_LinkSignal], None]
+    ) -> None:
         self.link, self._source, self._sink, self._on_mark = link, source, sink, on_mark
         self._under_way = 0
         self.blocked = False  # the receiver does not read
@@ -227,7 +229,7 @@ class _Pipe:
             self._source.read(True)
 
 
-class _End(asyncio.Protocol):
+class _ProxySocket(asyncio.Protocol):
     """One of the two sockets of a proxied connection."""
 
     out: _Pipe  # for received bytes
@@ -242,7 +244,7 @@ class _End(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         self._transport.set_write_buffer_limits(high=WINDOW // 8)
-        self._connection.made(self)
+        self._connection.on_connected(self)
 
     def data_received(self, data: bytes) -> None:
         self._connection.send(self, data)
@@ -253,7 +255,7 @@ class _End(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         self.closed = True
-        self._connection.lost(self, error)
+        self._connection.on_closed(self, error)
 
     def pause_writing(self) -> None:
         self.into.blocked = True
@@ -299,7 +301,7 @@ class _ProxiedConnection:
     def __init__(
         self, there: _DelayLine, back: _DelayLine, upstream: Address, register: set[_ProxiedConnection]
     ) -> None:
-        self.dialler, self.server = _End(self), _End(self)
+        self.dialler, self.server = _ProxySocket(self), _ProxySocket(self)
         self.forth = _Pipe(there, self.dialler, self.server, self._at_server)
         self.back = _Pipe(back, self.server, self.dialler, self._at_dialler)
         self.dialler.out = self.server.into = self.forth
@@ -312,7 +314,7 @@ class _ProxiedConnection:
         self._dial: asyncio.Task[None] | None = None
         self._opening: asyncio.TimerHandle | None = None
 
-    def made(self, end: _End) -> None:
+    def on_connected(self, end: _ProxySocket) -> None:
         """Handle a socket that has just connected. The dialler's socket sends CONNECT over the link."""
         if end is self.server:
             if self.dialler.closed:
@@ -325,7 +327,7 @@ class _ProxiedConnection:
         self._opening = asyncio.get_running_loop().call_later(OPENING, self.abort)
         self.forth.send(_LinkSignal.CONNECT)
 
-    def send(self, end: _End, item: bytes | _LinkSignal) -> None:
+    def send(self, end: _ProxySocket, item: bytes | _LinkSignal) -> None:
         if end is self.dialler and self._early is not None:
             # The dialler's kernel believes that it is connected; really its bytes wait for the answer to CONNECT.
             if item is _LinkSignal.END and not self._early:
@@ -337,7 +339,7 @@ class _ProxiedConnection:
         else:
             end.out.send(item)
 
-    def lost(self, end: _End, error: Exception | None) -> None:
+    def on_closed(self, end: _ProxySocket, error: Exception | None) -> None:
         """Handle a socket that has closed. After an error, ABORT goes to the other end."""
         if error:  # otherwise it was closed here
             end.out.send(_LinkSignal.ABORT)
@@ -395,7 +397,7 @@ class _ProxiedConnection:
         else:
             self.back.send(_LinkSignal.CONNECTED)
 
-    def _end(self, receiver: _End) -> None:
+    def _end(self, receiver: _ProxySocket) -> None:
         receiver.end()
         self._ended += 1
         if self._ended == 2:
@@ -423,13 +425,13 @@ class ElectionHandshake:
         if self._begin is None:
             return data
         self._begin += data
-        replaced = self._replaced(self._begin)
+        replaced = self._replace_address(self._begin)
         if replaced is None:
             return b""
         self._begin = None
         return replaced
 
-    def _replaced(self, begin: bytes) -> bytes | None:
+    def _replace_address(self, begin: bytes) -> bytes | None:
         """The bytes to pass on; None: what the stream begins with is not known yet."""
         version = begin[:8]
         if not any(struct.pack(">q", known).startswith(version) for known in self.VERSIONS):

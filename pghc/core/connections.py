@@ -49,7 +49,7 @@ def connected(
 
     Either end may freeze, so both enforce the deadline. Here a timer shuts the socket. The server has its timeouts.
     """
-    with _opened(connect, node_id, given) as db, _cut_off(db, deadline - time.monotonic()):
+    with _open_connection(connect, node_id, given) as db, _cut_off(db, deadline - time.monotonic()):
         _set_up(db, node_id, deadline)
         yield db
 
@@ -76,7 +76,7 @@ def name_of(db: Connection) -> str:
 
 
 @contextmanager
-def _opened(connect: Connect, node_id: str, given: Connection | None) -> Iterator[Connection]:
+def _open_connection(connect: Connect, node_id: str, given: Connection | None) -> Iterator[Connection]:
     """A new connection, or the ``given`` one. It is closed at the end, also if it belongs to a pool."""
     db = connect(node_id) if given is None else given
     pool = _pool_to_return_to(db, was_given=given is not None)

@@ -37,7 +37,7 @@ def verify(connection: Connection, *others: Connection, last: int | None = None)
     """The verdict on the ``last`` entries (default: all) of each server. A server may lag, but must not differ."""
     if last is not None and last < 1:
         raise SetupError(f"last={last} verifies nothing. Use 1 or more.")
-    ends = {db: _end(db) for db in (connection, *others)}
+    ends = {db: _last_number(db) for db in (connection, *others)}
     longest = max(ends, key=lambda db: ends[db])
     for db, end in ends.items():
         with db.transaction():
@@ -91,7 +91,7 @@ def _entry(db: Connection, number: int) -> Row | None:
     return Row(*row) if row else None
 
 
-def _end(db: Connection) -> int:
+def _last_number(db: Connection) -> int:
     try:
         with db.transaction():
             return last_entry(db).zk_id

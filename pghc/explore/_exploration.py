@@ -46,7 +46,7 @@ from pghc.explore._report.text import scope_of
 from pghc.explore._report.values import answer
 from pghc.explore._result import Result
 from pghc.explore._search.cache_probes import Probes
-from pghc.explore._search.engine import Group, Search, unplayed
+from pghc.explore._search.engine import Group, Search, unplayed_checks
 from pghc.explore._search.listener import Listener
 from pghc.explore._search.start_states import StartStateSearch
 from pghc.explore._wording import listed, printable, quoted
@@ -103,12 +103,12 @@ def explore(
     given = {"replication": replication, "ignore": ignore, "accept": accept, "operations": operations}
     results: list[Result] = []
     try:
-        options = config.checked(
+        options = config.parse_settings(
             given | {"migrate": migrate, "serve": serve, "seed": seed, "ready": ready, "repeats": repeats}
         )
         exploration = Exploration(read(sources, ordered, options).only(only), together, triples, ranges, timeout)
         if variables := exploration.other_databases:
-            logging.getLogger("pghc.explore").warning(caution(variables))
+            logging.getLogger("pghc.explore").warning(other_databases_warning(variables))
         exploration.run(Listener(), lambda summarize: results.append(Result(summarize(), exploration.origin)))
     except BaseException as error:
         if results and results[0].causes:
@@ -389,7 +389,9 @@ class _Searches:
         )
         surveys = [search.survey(evidence) for search in self._searches.values()]
         for replication in self._exploration.replications[len(surveys) :]:
-            surveys.append(Survey(replace(evidence, replication=replication), unplayed(self._groups, replication)))
+            surveys.append(
+                Survey(replace(evidence, replication=replication), unplayed_checks(self._groups, replication))
+            )
         return Summary(surveys, self._given.settings.accept)
 
 
@@ -407,7 +409,7 @@ def _why_stopped(error: BaseException) -> str:
     return error.what if isinstance(error, PghcError) else raised(error)
 
 
-def caution(variables: Sequence[str]) -> str:
+def other_databases_warning(variables: Sequence[str]) -> str:
     """The warning that these environment variables may name another database."""
     return (
         f"Your commands get {printable(listed(variables))}, which may name another database. If the application uses "

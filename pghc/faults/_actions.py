@@ -40,7 +40,7 @@ ACTIONS = {
 }
 
 
-def able(backend: Backend, name: str) -> Any:
+def require_ability(backend: Backend, name: str) -> Any:
     """The backend, if it has the ability for this action. Raises `BadInput`."""
     ability = ACTIONS[name].ability
     if not isinstance(backend, ABILITIES[ability]):
@@ -51,7 +51,7 @@ def able(backend: Backend, name: str) -> Any:
 
 def act(backend: Backend, name: str, *arguments: Any) -> None:
     """Carry out an action, with arguments in the order of its parameters."""
-    action, capable = ACTIONS[name], able(backend, name)
+    action, capable = ACTIONS[name], require_ability(backend, name)
     if action.ability != "link":
         getattr(capable, name)(*arguments)
         return

@@ -14,13 +14,13 @@ from contextlib import contextmanager
 
 from pghc.cluster import Backend, Status
 from pghc.errors import ClusterError, Conflict, Unavailable
-from pghc.faults._actions import ACTIONS, able, act
+from pghc.faults._actions import ACTIONS, act, require_ability
 
 #: Seconds for retries when a lost server is replaced.
 PERSIST = 40.0
 
 
-def _persist(step: Callable[[], object]) -> None:
+def _retry_during_faults(step: Callable[[], object]) -> None:
     """Retry while other faults prevent ``step``. Raises the error of the last attempt."""
     end = time.monotonic() + PERSIST
     while True:
@@ -41,13 +41,13 @@ def wait_until_recovered(backend: Backend, timeout: float) -> None:
     calls itself leader until it notices its successor.
     """
     deadline = time.monotonic() + timeout
-    while trouble := _unrecovered(backend.status()):
+    while trouble := _why_not_recovered(backend.status()):
         if time.monotonic() > deadline:
             raise ClusterError(f"{timeout:g} s after the last fault, {trouble}", "`pghc status` shows why.")
         time.sleep(0.2)
 
 
-def _unrecovered(status: Status) -> str:
+def _why_not_recovered(status: Status) -> str:
     if silent := [node.name for node in status.nodes if node.state == "unreachable"]:
         return f"there is no answer from {', '.join(silent)}"
     leaders = [node for node in status.nodes if node.role == "zookeeper" and node.detail == "leader"]
@@ -80,7 +80,7 @@ class Faults:
 
         If this was a primary with replicas, promote one of them, unless the block has already done so.
         """
-        backend = able(self._backend, "lose")
+        backend = require_ability(self._backend, "lose")
         topology = backend.topology
         region = name if name in topology.names else topology.node(name).region
         try:
@@ -88,8 +88,8 @@ class Faults:
             yield
         finally:
             if name == backend.view(region).primary() and topology.region(region).replicas:
-                _persist(lambda: backend.promote(region))
-            _persist(lambda: backend.rebuild(name))
+                _retry_during_faults(lambda: backend.promote(region))
+            _retry_during_faults(lambda: backend.rebuild(name))
 
     @contextmanager
     def promote(self, region: str) -> Iterator[None]:
@@ -124,7 +124,7 @@ class Faults:
 
     def _server(self, fault: str, repair: str, node: str) -> Iterator[None]:
         """Inject a fault into a server, yield once, and repair the server."""
-        name = able(self._backend, fault).topology.node(node).name
+        name = require_ability(self._backend, fault).topology.node(node).name
         try:
             act(self._backend, fault, name)
             yield
@@ -133,7 +133,7 @@ class Faults:
 
     def _links(self, fault: str, source: str, target: str, *delay_ms: float) -> Iterator[None]:
         """Inject a fault into the links between two regions, yield once, and restore the links."""
-        backend = able(self._backend, fault)
+        backend = require_ability(self._backend, fault)
         for name in (source, target):
             backend.topology.region(name)
         pairs = [(source, target)]

@@ -33,29 +33,29 @@ def first_broken(
     be delivered everywhere or nowhere.
     """
     found = [
-        *_integrity(sent, delivered),
-        *_agreement(delivered, caught_up),
-        *_validity(acknowledged, delivered, caught_up),
-        *_total_order(delivered),
+        *_integrity_violations(sent, delivered),
+        *_agreement_violations(delivered, caught_up),
+        *_validity_violations(acknowledged, delivered, caught_up),
+        *_total_order_violations(delivered),
     ]
     return found[0] if found else None
 
 
-def _integrity(sent: Sequence[str], delivered: Delivered) -> Iterator[BrokenProperty]:
+def _integrity_violations(sent: Sequence[str], delivered: Delivered) -> Iterator[BrokenProperty]:
     for region, messages in delivered.items():
         for name in Counter(messages) - Counter(sent):
             what = f"{name!r} {messages.count(name)} times" if name in sent else f"{name!r}, which no client has sent"
             yield BrokenProperty("Integrity", f"{region} has delivered {what}", (region,))
 
 
-def _agreement(delivered: Delivered, caught_up: Collection[str]) -> Iterator[BrokenProperty]:
+def _agreement_violations(delivered: Delivered, caught_up: Collection[str]) -> Iterator[BrokenProperty]:
     for region in caught_up:
         for other, messages in delivered.items():
             for name in Counter(messages) - Counter(delivered[region]):
                 yield BrokenProperty("Agreement", f"{other} has delivered {name!r}, but {region} has not", (region,))
 
 
-def _validity(
+def _validity_violations(
     acknowledged: Sequence[str], delivered: Delivered, caught_up: Collection[str]
 ) -> Iterator[BrokenProperty]:
     for region in caught_up:
@@ -65,7 +65,7 @@ def _validity(
             yield BrokenProperty("Validity", what, (region,))
 
 
-def _total_order(delivered: Delivered) -> Iterator[BrokenProperty]:
+def _total_order_violations(delivered: Delivered) -> Iterator[BrokenProperty]:
     for one, other in combinations(delivered, 2):
         for place, (first, second) in enumerate(zip(delivered[one], delivered[other], strict=False), 1):
             if first != second:

@@ -94,7 +94,7 @@ class _Module:
             self._definitions.append(f"{name} = {value!r}\n")
         elif isinstance(value, FunctionType) and value.__module__ == "__main__":
             self._add_function(inspect.unwrap(value))
-        elif home := _home(name, value):
+        elif home := _public_module_of(name, value):
             self._imports.append(f"from {home} import {name}")
         else:
             what = f"your functions use {name}, which exists only in this notebook; no file was written"
@@ -113,7 +113,7 @@ class _Module:
         return "\n\n".join(["\n".join(imports) + "\n", *self._definitions])
 
 
-def _home(name: str, value: object) -> str | None:
+def _public_module_of(name: str, value: object) -> str | None:
     """A public module from which ``value`` can be imported as ``name``. Its own may be private, like that of md5."""
     for module in [getattr(value, "__module__", None) or "_", *sorted(sys.modules, key=len)]:
         is_private = module.startswith("_") or "._" in module

@@ -273,7 +273,7 @@ class Database:
         self._sequencers.clear()
         with ThreadPoolExecutor(len(self._clients) or 1) as pool:  # the end of each session waits for a quorum
             while self._clients:
-                pool.submit(_end, self._clients.pop())
+                pool.submit(_close_client, self._clients.pop())
             lifecycle.drop(self._views(), self.name, has_nodes=self._has_nodes)
         self._closed = True
 
@@ -355,7 +355,7 @@ def _stock_client(view: View) -> KazooClient:
     return client
 
 
-def _end(client: KazooClient) -> None:
+def _close_client(client: KazooClient) -> None:
     for step in (client.stop, client.close):
         with suppress(Exception):  # the server ends the session by itself
             step()

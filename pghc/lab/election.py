@@ -102,7 +102,7 @@ def observe(
             if not seen.leaders or seen.leaders[-1][1] != region:
                 seen.leaders.append((now(), region))
 
-    def until(condition: Callable[[], object], limit: float = ELECTION_SECONDS) -> None:
+    def wait_until(condition: Callable[[], object], limit: float = ELECTION_SECONDS) -> None:
         """Wait for the condition, or return without an error after ``limit`` seconds."""
         deadline = now() + limit
         while not condition() and now() < deadline:
@@ -117,7 +117,7 @@ def observe(
 
     threads = [in_thread(partial(keep_taking, view.region)) for view in views] + [in_thread(follow_leader)]
     try:
-        until(lambda: served_after(CALM_SECONDS) == len(views))
+        wait_until(lambda: served_after(CALM_SECONDS) == len(views))
         if not seen.given:
             what = f"no region got a number within {ELECTION_SECONDS:g} s, so the fault was not begun"
             raise Unavailable(what, "See `pghc status`. In a lesson, run the first cell again.")
@@ -127,12 +127,12 @@ def observe(
                 broken.enter_context(fault)
             seen.in_force = now()
             time.sleep(seconds)
-            until(lambda: served_after(seen.in_force + IN_FLIGHT_SECONDS))
+            wait_until(lambda: served_after(seen.in_force + IN_FLIGHT_SECONDS))
             # A quorum spans most regions, but their clients reconnect one by one
-            until(lambda: served_after(seen.in_force + IN_FLIGHT_SECONDS) > len(views) / 2, RECONNECT_SECONDS)
+            wait_until(lambda: served_after(seen.in_force + IN_FLIGHT_SECONDS) > len(views) / 2, RECONNECT_SECONDS)
             time.sleep(CALM_SECONDS)  # so that the clients of all regions that can get numbers have reconnected
             seen.ended = now()
-        until(lambda: served_after(seen.ended + CALM_SECONDS) == len(views))
+        wait_until(lambda: served_after(seen.ended + CALM_SECONDS) == len(views))
     finally:
         stop.set()
     wait(threads, _LAST_CALL_SECONDS)  # otherwise the last calls could still change what the caller examines next

@@ -48,7 +48,9 @@ class Figures:
         first = first or (max(1, anomaly.zk_id - max(entries - 2, 0)) if anomaly else 1)
         if isinstance(run, Race):
             messages = [each for each in run.writes if first <= int(each.label.split()[0]) < first + entries]
-            return plots.spacetime(self._topology.names, messages, *self._offending(anomaly, messages))
+            return plots.spacetime(
+                self._topology.names, messages, *self._offending_labels_and_heading(anomaly, messages)
+            )
         messages = timeline.writes(list(self._views.values()), first, first + entries - 1)
         chains = final_chains(run)
         known = {row for rows in chains.values() for row in rows}
@@ -57,7 +59,7 @@ class Figures:
         ends = "the row arrives"
         if writer_class(run.writer).ordered:
             messages, ends = plots.shown(messages), "the region has this entry and all earlier ones"
-        labels, heading = self._offending(anomaly, messages)
+        labels, heading = self._offending_labels_and_heading(anomaly, messages)
         return plots.spacetime(self._topology.names, messages, labels, heading, ends)
 
     def arrivals(self, db: Database, table: str) -> Plot:
@@ -121,7 +123,9 @@ class Figures:
         number, nodes = int(message.label.split()[0]), self._topology.region(message.origin).databases
         return next((row for row in known if row.zk_id == number and row.node_id in nodes), None)
 
-    def _offending(self, anomaly: Anomaly | None, messages: Sequence[Message]) -> tuple[list[str], str]:
+    def _offending_labels_and_heading(
+        self, anomaly: Anomaly | None, messages: Sequence[Message]
+    ) -> tuple[list[str], str]:
         """The labels of the entries that cannot all be right, and the heading about them."""
         if anomaly is None:
             return [], "" if plots.inversions(messages) else "Each writer had all earlier entries when it wrote"

@@ -208,7 +208,7 @@ class Lab:
         node = self.view(where).primary() if where in self.regions else self.topology.node(where).name
         view = self.view(self.topology.node(node).region)
         with (
-            _locks.explaining(view),
+            _locks.naming_lock_holders(view),
             Reader(view, node, timeout=30, connections=1, admin=admin) as reader,
             reader.connection("your statement", writes=True) as connection,
         ):
@@ -298,7 +298,7 @@ class Lab:
     def writes(self, first: int = 1) -> list[Message]:
         """When the entries from number ``first`` on were logged, written and received, as the servers recorded it."""
         views = [self.view(name) for name in self.regions]
-        with _locks.explaining(views[0]):
+        with _locks.naming_lock_holders(views[0]):
             return timeline.writes(views, first)
 
     # Writing
@@ -340,7 +340,7 @@ class Lab:
         view = self.view(region)
         ordering = writer_class(writer, "ordering").ordering
         lease = Lease(view, "an append in a notebook", ordering, fresh=False)
-        with lease, _locks.explaining(view), open_writer(writer, view) as chosen:
+        with lease, _locks.naming_lock_holders(view), open_writer(writer, view) as chosen:
             return chosen.append(request_id or str(uuid4()))
 
     def appends(self, region: str, *writers: str) -> list[Row]:
@@ -352,7 +352,7 @@ class Lab:
         names = sorted(set(writers))
         orderings = sorted({writer_class(name, "ordering").ordering for name in writers})
         lease = Lease(self.view(region), "appends in a notebook", "+".join(orderings), fresh=False)
-        with lease, _locks.explaining(views[0]), _opened(names, views) as opened:
+        with lease, _locks.naming_lock_holders(views[0]), _open_writers(names, views) as opened:
             rows = [opened[name, region].append(str(uuid4())) for name in writers]
             self.settle()
         return rows
@@ -360,7 +360,7 @@ class Lab:
     @contextmanager
     def writers(self, name: str) -> Iterator[dict[str, Writer]]:
         """An open writer of this name for each region. Raises `BadInput`, `Unavailable`."""
-        with _opened([name], [self.view(region) for region in self.regions]) as opened:
+        with _open_writers([name], [self.view(region) for region in self.regions]) as opened:
             yield {region: writer for (_, region), writer in opened.items()}
 
     def run(self, writer: str, *, clients: int = 2, seconds: float = 3.0, **options: Any) -> Run:
@@ -380,7 +380,7 @@ class Lab:
     def verify(self, region: str | None = None, last: int | None = None) -> Verdict:
         """The verdict on the current table of one region's primary, or on all regions compared. True only if valid."""
         view = self.view(region or self.topology.central)
-        with _locks.explaining(view):
+        with _locks.naming_lock_holders(view):
             if region:
                 with Primary(view, timeout=60) as reader:
                     return audit(reader, last)
@@ -416,7 +416,7 @@ class Lab:
 
 
 @contextmanager
-def _opened(names: list[str], views: list[View]) -> Iterator[dict[tuple[str, str], Writer]]:
+def _open_writers(names: list[str], views: list[View]) -> Iterator[dict[tuple[str, str], Writer]]:
     """Writers of these names in each region. They open and close in parallel, because each waits for other regions."""
     pairs = list(product(names, views))
     opened: dict[tuple[str, str], Writer] = {}

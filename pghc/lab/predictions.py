@@ -68,7 +68,7 @@ class Prediction:
         A result may also be a verdict, the column of a table, or the list of numbers that a sequencer gave.
         """
         if isinstance(actual, Verdict):
-            actual = self._named(actual)
+            actual = self._choice_for(actual)
         elif isinstance(actual, pd.Series):
             found = " and ".join(sorted({*map(str, actual)})) or "nothing"
             actual = found if actual.nunique() < 2 or found in self.choices else "it depends on where you ask"
@@ -86,7 +86,7 @@ class Prediction:
         right = self.answer == actual
         return Outcome(self.question, self.answer, actual, right, "As predicted." if right else "Read on to see why.")
 
-    def _named(self, verdict: Verdict) -> str:
+    def _choice_for(self, verdict: Verdict) -> str:
         """The choice that says what the verdict found first."""
         kinds = [anomaly.kind for anomaly in verdict.anomalies] if verdict.valid is False else [None]
         names = [name for kind in kinds for name in FINDINGS.get(kind, ()) if name in self.choices]

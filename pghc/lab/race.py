@@ -67,7 +67,7 @@ def race(db: Database, append: Callable[[str], int], seconds: float, regions: Se
         arrived = db.settle()
         for region in db.regions:
             recorder.final(region, region, chain_of(db, region), caught_up=not arrived.held)
-    return _result(path, clients, _labelled(db.writes("chain")))
+    return _result(path, clients, _label_writes(db.writes("chain")))
 
 
 def chain_of(db: Database, region: str) -> list[Row]:
@@ -122,7 +122,7 @@ class _RacingClient:
         raise BadInput(what, "Commit the entry with the region's name as its node_id, and return its zk_id.")
 
 
-def _labelled(writes: Sequence[Message]) -> list[Message]:
+def _label_writes(writes: Sequence[Message]) -> list[Message]:
     """The writes by zk_id. Where several claim one number, the label also names the region."""
     claims = Counter(write.label for write in writes)
     return [

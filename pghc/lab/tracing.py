@@ -52,7 +52,7 @@ _log = logging.getLogger(__name__)
 
 def trace(connection: Connection, table: str) -> None:
     """Record from now on when this primary inserts a row into ``table``. Raises `BadInput`."""
-    name = _resolved(connection, table)
+    name = _resolve_table(connection, table)
     # A partition gets the triggers of its parent
     heirs = f"""select oid::regclass::text from pg_class
                 where oid in ({_FAMILY}) and (oid = %s::regclass or not relispartition)"""
@@ -94,7 +94,7 @@ def writes(primaries: Mapping[str, Connection], table: str) -> list[Message]:
 
 
 def _inserts(connection: Connection, region: str, table: str) -> list[tuple[Any, ...]]:
-    name = _resolved(connection, table)
+    name = _resolve_table(connection, table)
     traced = "select true from pg_trigger where tgrelid = %s::regclass and tgname = 'record_arrival'"
     if not value(connection, traced, name):
         raise BadInput(f"the table {name} is not traced in {region}", f"Call trace({table!r}) before you write.")
@@ -108,7 +108,7 @@ def _inserts(connection: Connection, region: str, table: str) -> list[tuple[Any,
     return [record[1:] for record in records if record[0] == "INSERT"]
 
 
-def _resolved(connection: Connection, table: str) -> str:
+def _resolve_table(connection: Connection, table: str) -> str:
     """The table's name in SQL. ``table`` is its exact name, or a name as SQL writes it, such as shop.book."""
     for name in ("quote_ident(%s)", "%s"):
         query = f"select oid::regclass::text from pg_class where oid = to_regclass({name}) and relkind in ('r', 'p')"

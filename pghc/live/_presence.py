@@ -42,7 +42,7 @@ class Presence:
         self._view_until = time.monotonic() + QUIET_SECONDS
         self._had_view = True
         self._need(True)
-        self._look_later()
+        self._restart_idle_timer()
 
     def close(self) -> None:
         for event, listener in self._events.items():
@@ -59,15 +59,15 @@ class Presence:
         if self._had_view:
             self._view_until = time.monotonic() + QUIET_SECONDS
         self._cell_runs = False
-        self._look_later()
+        self._restart_idle_timer()
 
-    def _look_later(self) -> None:
+    def _restart_idle_timer(self) -> None:
         if self._timer:
             self._timer.cancel()
-        self._timer = threading.Timer(QUIET_SECONDS, self._rest)
+        self._timer = threading.Timer(QUIET_SECONDS, self._report_if_idle)
         self._timer.daemon = True
         self._timer.start()
 
-    def _rest(self) -> None:
+    def _report_if_idle(self) -> None:
         if not self._cell_runs:
             self._need(False)

@@ -35,13 +35,13 @@ class Saying(NamedTuple):
     python: str
 
 
-def _as_fault(name: str) -> Saying:
+def _fault_saying(name: str) -> Saying:
     fields = [f"{{{parameter}}}" for parameter in ACTIONS[name].parameters]
     arguments = ", ".join(each if each == "{delay_ms}" else f'"{each}"' for each in fields)
     return Saying(f"pghc fault {name} {' '.join(fields)} --seconds 60", f"with lab.faults.{name}({arguments}): ...")
 
 
-SAYINGS = {name: _as_fault(name) for name in ACTIONS} | {
+SAYINGS = {name: _fault_saying(name) for name in ACTIONS} | {
     "run": Saying(
         "pghc run --writer {writer} --clients {clients} --seconds {seconds}",
         'lab.run("{writer}", clients={clients}, seconds={seconds})',
@@ -64,12 +64,14 @@ def hello(backend: Backend) -> dict[str, Any]:
         "servers": [[node.name, node.region, node.role] for node in backend.topology.nodes if node.role != "api"],
         "can": [name for name, protocol in ABILITIES.items() if isinstance(backend, protocol)],
         "writers": list(NAMES),
-        "sayings": {name: [_anywhere(saying.command, backend), saying.python] for name, saying in SAYINGS.items()},
+        "sayings": {
+            name: [_portable_command(saying.command, backend), saying.python] for name, saying in SAYINGS.items()
+        },
         "limits": {"seconds": MOST_SECONDS, "clients": MOST_CLIENTS, "delay": MOST_DELAY},
     }
 
 
-def _anywhere(command: str, backend: Backend) -> str:
+def _portable_command(command: str, backend: Backend) -> str:
     return for_any_terminal(command, backend) if command.startswith("pghc ") else command
 
 
@@ -120,13 +122,13 @@ class Control:
         name = order.get("do")
         if not isinstance(name, str) or name not in self._orders:
             raise BadInput(f"there is no order {name!r}", f"Orders are {', '.join(self._orders)}.")
-        given = {key: self._checked(key, value) for key, value in order.items() if key != "do"}
+        given = {key: self._check_argument(key, value) for key, value in order.items() if key != "do"}
         if other := {*given} ^ {*self._orders[name][1]} - {"progress"}:
             raise BadInput(f"the order {name} has missing or unknown arguments: {', '.join(sorted(other))}")
         pool = self._links if "source" in given else self._pool
-        pool.submit(self._try, name, SAYINGS[name].python.format_map(given), given)
+        pool.submit(self._execute_order, name, SAYINGS[name].python.format_map(given), given)
 
-    def _checked(self, key: str, value: object) -> Any:
+    def _check_argument(self, key: str, value: object) -> Any:
         topology = self._backend.topology
         if key in ("source", "target", "region") and isinstance(value, str):
             return topology.region(value).name
@@ -141,7 +143,7 @@ class Control:
             return value
         raise BadInput(f"{key} cannot be {value!r}")
 
-    def _try(self, name: str, said: str, given: Mapping[str, Any]) -> None:
+    def _execute_order(self, name: str, said: str, given: Mapping[str, Any]) -> None:
         number = next(self._ids)
 
         def progress(step: str) -> None:
@@ -193,7 +195,7 @@ class Control:
                 seconds=seconds,
                 think_seconds=self.think_seconds,
                 progress=progress,
-                during=self._hold,
+                during=self._follow_clients,
             )
             tell("judging", done.appends)
             verdict = done.verdict
@@ -212,7 +214,7 @@ class Control:
             tell("failed", text=str(trouble))
             raise
 
-    def _hold(self, crew: runs.Crew) -> None:
+    def _follow_clients(self, crew: runs.Crew) -> None:
         """Stream the clients' reports, and let `stop` reach the clients, until the run ends."""
         crew.watch(lambda report: self._stream.put(make("clients", **report)))
         self._crew = crew

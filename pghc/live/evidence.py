@@ -69,18 +69,18 @@ class Evidence:
             place = self._places.setdefault(row.zk_id, {})
             place[region] = row
             if len(set(place.values())) > 1:
-                events += self._claims(now, row.zk_id, place)
+                events += self._report_fork(now, row.zk_id, place)
             elif len(place) == len(self._regions) and not self._rivals:
                 self._agreed = max(self._agreed, row.zk_id)
         self._verified[region] = verified
         if broken:
             events.append(make("bad", now, region=region, number=broken[0], text=broken[1]))
-            self._offends(*broken)
+            self._keep_first_anomaly(*broken)
         while len(self._places) > PLACES:
             del self._places[next(iter(self._places))]
-        return events + self._verdict(now)
+        return events + self._report_verdict(now)
 
-    def _claims(self, now: float, zk_id: int, place: dict[str, Row]) -> list[Event]:
+    def _report_fork(self, now: float, zk_id: int, place: dict[str, Row]) -> list[Event]:
         rows = tuple(dict.fromkeys(place.values()))
         if not self._rivals or zk_id < min(self._rivals):  # it may not be the first: look at all entries below it
             low = self._agreed + 1
@@ -91,15 +91,15 @@ class Evidence:
         self._rivals[zk_id] = len(place)
         where = {row: ", ".join(name for name, each in place.items() if each == row) for row in rows}
         sentence = fork(rows, "", [f"{named(row)} in the chain of {where[row]}" for row in rows]).explanation
-        self._offends(zk_id, sentence)
+        self._keep_first_anomaly(zk_id, sentence)
         held = {name: row[1:] for name, row in place.items()}
         return [make("rivals", now, number=zk_id, text=sentence, rows=held)]
 
-    def _offends(self, zk_id: int, sentence: str) -> None:
+    def _keep_first_anomaly(self, zk_id: int, sentence: str) -> None:
         if self._offence is None or zk_id <= self._offence[0]:
             self._offence = zk_id, sentence
 
-    def _verdict(self, now: float) -> list[Event]:
+    def _report_verdict(self, now: float) -> list[Event]:
         valid_to = min(self._agreed, self.common)
         said: tuple[object, ...] = (False, *self._offence) if self._offence else (valid_to > 0 or None, valid_to, "")
         if said == self._said:

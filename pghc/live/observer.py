@@ -108,10 +108,16 @@ class Observer:
         self._unnumbered: dict[int, None] = {}
         self._writer = ""
         self._writer_read = 0.0
-        works: list[Callable[[], None]] = [self._zookeepers, self._numbers, self._links, self._cluster, self._distances]
+        works: list[Callable[[], None]] = [
+            self._watch_zookeepers,
+            self._watch_log_times,
+            self._watch_links,
+            self._watch_status,
+            self._measure_round_trips,
+        ]
         for region in topology.regions:
             works.append(_PrimaryWatcher(self, self._views[region.name]).run)
-            works += [partial(self._replica, self._views[region.name], node) for node in region.databases]
+            works += [partial(self._watch_replica, self._views[region.name], node) for node in region.databases]
         self._works = works
         self._threads: list[threading.Thread] = []
         self._start()
@@ -210,7 +216,7 @@ class Observer:
             self.stream.put(make("role", region=region, primary=node))
         return node
 
-    def _replica(self, view: View, node: str) -> None:
+    def _watch_replica(self, view: View, node: str) -> None:
         """Watch a database while it is a replica."""
         while not self.stopped:
             if self._primaries.get(view.region, node) == node:
@@ -237,7 +243,7 @@ class Observer:
             self.silent(node)
         self.wait(0.3)
 
-    def _zookeepers(self) -> None:
+    def _watch_zookeepers(self) -> None:
         """Ask each ZooKeeper server for its role."""
         while True:
             pause = ZOOKEEPER if self._states else 0.1
@@ -251,7 +257,7 @@ class Observer:
                 else:
                     self.state(region.zookeeper, "running", role or "no quorum")
 
-    def _numbers(self) -> None:
+    def _watch_log_times(self) -> None:
         """Ask when the log positions of the newest rows were assigned. Some writers use no log."""
         view = self._views[self.backend.topology.central]
         while not self.wait(0.2):
@@ -265,11 +271,11 @@ class Observer:
                             for position in asked:
                                 self._unnumbered.pop(position, None)
                         self.stream.put(*(make("num", at, position=position) for position, at in times.items()))
-                        self._user(sequencer)
+                        self._report_writer(sequencer)
             except PghcError:
                 self.wait(1.0)
 
-    def _user(self, sequencer: Sequencer) -> None:
+    def _report_writer(self, sequencer: Sequencer) -> None:
         """Report which writer runs. The lease names it, also for a run of a terminal or a notebook."""
         if time.monotonic() < self._writer_read + LEASE_SECONDS:
             return
@@ -283,7 +289,7 @@ class Observer:
                 self._writer = writer
                 self.stream.put(make("user", writer=writer))
 
-    def _links(self) -> None:
+    def _watch_links(self) -> None:
         """Watch the links, in a thread that a slow status does not hold up."""
         links: dict[tuple[str, str], tuple[float, str]] = {}
         while not self.stopped and isinstance(self.backend, CanPartition):
@@ -297,7 +303,7 @@ class Observer:
                         )
             self._ordered.wait(WAN)
 
-    def _cluster(self) -> None:
+    def _watch_status(self) -> None:
         """Ask why servers do not answer. A status may be old, so only its own answer makes a server "running"."""
         while not self.stopped:
             if not self._amiss.wait(WAN) or self.stopped:
@@ -313,7 +319,7 @@ class Observer:
                         self.state(node.name, state, node.detail if node.role != "zookeeper" else ours[1])
             self.wait(WAN)
 
-    def _distances(self) -> None:
+    def _measure_round_trips(self) -> None:
         """Measure round trips while no link is cut."""
         while not self.stopped:
             with suppress(PghcError):
@@ -347,7 +353,7 @@ class _PrimaryWatcher:
                     while not observer.stopped:
                         observer.state(self._node, "running")  # each time, as for a replica
                         seen, now, _ = _read_mark(connection, seen)
-                        self._look(connection, seen, now, log)
+                        self._report_changes(connection, seen, now, log)
                         if not observer.wait(NEWS):
                             list(connection.notifies(timeout=0.45, stop_after=1))
             except psycopg.Error as error:
@@ -355,14 +361,14 @@ class _PrimaryWatcher:
             except PghcError:  # the cluster is down
                 observer.wait(1.0)
 
-    def _look(self, connection: BoundedConnection, seen: Seen, now: float, log: int) -> None:
+    def _report_changes(self, connection: BoundedConnection, seen: Seen, now: float, log: int) -> None:
         chain, mark, top, _ = seen
         if begun := chain != self._seen.chain:  # of a chain that existed before, the newest rows are enough
             start = max(top - 30, 0) if self._seen.chain < 0 else 0
             self._seen, self._verified, self._broken = Seen(chain, start, start, 0), 0, False
             self._missing, self._hashes, self._nodes = [], {0: ROOT}, {}
         before, wanted = self._seen, self._observer.wanted or (0, 0)
-        rows = [self._event(row, now, log) for row in self._fresh(connection, seen, wanted)]
+        rows = [self._row_event(row, now, log) for row in self._read_new_rows(connection, seen, wanted)]
         self._answered = wanted if top >= wanted[1] else (0, 0)
         if not (begun or rows or seen != before or (self._verified < mark and not self._broken)):
             return
@@ -370,14 +376,14 @@ class _PrimaryWatcher:
         holes = [*self._missing, *range(max(before.top, mark, top - PLACES) + 1, top + 1)]
         self._missing = [n for n in holes if n > mark and n not in have][-PLACES:]
         self._seen = seen
-        breaks = list(self._breaks(rows, now))
+        breaks = list(self._find_broken_links(rows, now))
         broken = self._recompute(connection, mark)
         digest = self._hashes.get(mark, "")[:8]
         event = make("at", now, server=self._node, complete=mark, greatest=top, chain=chain, hash=digest)
         self._observer.tell(self._view.region, event, rows, self._verified, broken, chain)
         self._observer.stream.put(*breaks)
 
-    def _fresh(self, connection: BoundedConnection, seen: Seen, wanted: tuple[int, int]) -> list[Any]:
+    def _read_new_rows(self, connection: BoundedConnection, seen: Seen, wanted: tuple[int, int]) -> list[Any]:
         """The new rows: if there are many, the multiples of a `stride`. Also the rows at which regions are compared."""
         before = self._seen
         compared = {seen.mark, self._observer._evidence.common}
@@ -391,7 +397,7 @@ class _PrimaryWatcher:
         page = f"({max(before.pages - PAGES, 0)},1)"
         return connection.execute(_ROWS, (seen.top if every > 1 else before.top, some, *wanted, page)).fetchall()
 
-    def _event(self, row: Sequence[Any], now: float, log: int) -> Event:
+    def _row_event(self, row: Sequence[Any], now: float, log: int) -> Event:
         zk_id, node_id, digest, committed, origin, request, position, seen = row
         came = "here" if origin == 0 else "log" if origin == log else "mesh"
         if came == "log":  # under a replication origin, the commit's timestamp is not the present time
@@ -411,7 +417,7 @@ class _PrimaryWatcher:
             origin=came,
         )
 
-    def _breaks(self, rows: Sequence[Event], now: float) -> Iterator[Event]:
+    def _find_broken_links(self, rows: Sequence[Event], now: float) -> Iterator[Event]:
         """Events for each row whose hash does not follow from the known row before it."""
         hashes = self._hashes
         fresh = {field(row, "number"): row for row in rows}

@@ -146,33 +146,33 @@ def _plain_events(path: Path) -> Iterator[Event]:
             asked.setdefault(event.request_id, now)
         elif isinstance(event.value, Row):
             told[event.value] = event.region
-            yield _row(event.region, now, event.value, 1, asked.get(event.request_id), "here")
+            yield _row_event(event.region, now, event.value, 1, asked.get(event.request_id), "here")
             said, top, before = tops.get(event.region, (-APART, 0, f"{event.region}-primary"))
             if node != before:
                 yield make("role", now, region=event.region, primary=node)
             top = max(top, event.value.zk_id)
             if node != before or now >= said + APART:
-                yield _at(now, node, None, top)
+                yield _mark_event(now, node, None, top)
                 said = now
             tops[event.region] = said, top, node
     for _, top, node in tops.values():
-        yield _at(last, node, None, top)
+        yield _mark_event(last, node, None, top)
     for region, (node, rows) in finals.items():
         for row in rows[-5_000:]:
             if told.get(row) != region:
-                yield _row(region, last, row, 0, None, "mesh")
+                yield _row_event(region, last, row, 0, None, "mesh")
         if node != tops.get(region, (0, 0, f"{region}-primary"))[2]:
             yield make("role", last, region=region, primary=node)
         whole = next((n for n, row in enumerate(rows) if row.zk_id != n + rows[0].zk_id), len(rows))
-        yield _at(last, node, rows[whole - 1].zk_id if rows else 0, rows[-1].zk_id if rows else 0)
+        yield _mark_event(last, node, rows[whole - 1].zk_id if rows else 0, rows[-1].zk_id if rows else 0)
 
 
-def _at(now: float, node: str, whole: int | None, top: int) -> Event:
+def _mark_event(now: float, node: str, whole: int | None, top: int) -> Event:
     """A mark: the server has every entry up to ``whole`` (None: unknown), and its greatest is ``top``."""
     return make("at", now, server=node, complete=whole, greatest=top, chain=0)
 
 
-def _row(region: str, at: float, row: Row, sure: int, taken: float | None, came: str) -> Event:
+def _row_event(region: str, at: float, row: Row, sure: int, taken: float | None, came: str) -> Event:
     committed = at if came == "here" else None
     return make(
         "row",

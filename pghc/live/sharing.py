@@ -39,7 +39,7 @@ def share(backend: Backend) -> Show:
         user.close = partial(_leave, cluster, user)
         user._need = partial(_need, watched, user)
         watched.users.add(user)
-        _adjust(watched)
+        _start_or_stop_observer(watched)
         return user
 
 
@@ -52,10 +52,10 @@ def _need(watched: _SharedShow, user: Show, is_needed: bool) -> None:
             watched.resting.discard(user)
         else:
             watched.resting.add(user)
-        _adjust(watched)
+        _start_or_stop_observer(watched)
 
 
-def _adjust(watched: _SharedShow) -> None:
+def _start_or_stop_observer(watched: _SharedShow) -> None:
     """Let the observer work if any user needs it, and rest otherwise."""
     assert watched.show.control
     observer = watched.show.control._observer
@@ -73,7 +73,7 @@ def _leave(cluster: tuple[object, ...], user: Show) -> None:
         watched.users.discard(user)
         watched.resting.discard(user)
         if watched.users:
-            _adjust(watched)
+            _start_or_stop_observer(watched)
             return
         del _watched[cluster]
     watched.show.close()

@@ -36,7 +36,7 @@ class Watch(anywidget.AnyWidget):
         self._views = 0  # how many outputs show this widget
         self._thread: threading.Thread | None = None
         self._presence = Presence(show._need)
-        self.on_msg(self._heard)
+        self.on_msg(self._handle_order)
 
     def __repr__(self) -> str:
         return "The live view of the cluster. It appears here while the notebook runs."
@@ -54,7 +54,7 @@ class Watch(anywidget.AnyWidget):
             self._show.close()
         super().close()
 
-    def _heard(self, _widget: Any, order: Any, _buffers: Any) -> None:
+    def _handle_order(self, _widget: Any, order: Any, _buffers: Any) -> None:
         if order in ({"do": "open"}, {"do": "stay"}):
             self._presence.view_has_asked()
             if order == {"do": "open"}:

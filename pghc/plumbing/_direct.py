@@ -26,7 +26,7 @@ async def open_postgres_async(conninfo: Mapping[str, str | int], **options: Any)
     return await psycopg.AsyncConnection.connect(**libpq_options({**conninfo, **options}), autocommit=True)
 
 
-def four_letters(server: Address, word: str, seconds: float) -> str:
+def ask_four_letter_word(server: Address, word: str, seconds: float) -> str:
     """A ZooKeeper server's answer to a four-letter word. Raises `OSError`."""
     with socket.create_connection((server.host, server.port), seconds) as connection:
         connection.sendall(word.encode())
@@ -36,7 +36,7 @@ def four_letters(server: Address, word: str, seconds: float) -> str:
 
 def zookeeper_role(server: Address, seconds: float) -> str | None:
     """The server's role, such as "leader" or "follower", or None if it has no quorum. Raises `OSError`."""
-    answer = four_letters(server, "srvr", seconds)
+    answer = ask_four_letter_word(server, "srvr", seconds)
     _, _, after_mode = answer.partition("Mode: ")
     words = after_mode.split()
     return words[0] if words else None

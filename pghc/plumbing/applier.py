@@ -61,7 +61,7 @@ class Applier:
                 )
                 if cursor.rowcount != 1:
                     return False
-                early = self._early(cursor, new.zk_id, rows, requests)
+                early = self._take_early_arrivals(cursor, new.zk_id, rows, requests)
                 with cursor.copy("copy public.chain (zk_id, node_id, hash) from stdin") as copy:
                     copy.write("".join([f"{n}\t{node}\t{h}\n" for n, node, h in rows if n not in early]))
                 with cursor.copy("copy pghc.request (request_id, zk_id, position) from stdin") as copy:
@@ -73,7 +73,7 @@ class Applier:
             raise Indefinite(f"{self.node}: {what}: {one_line(error)}", node=self.node) from error
         return True
 
-    def _early(
+    def _take_early_arrivals(
         self, cursor: psycopg.Cursor[TupleRow], upto: int, rows: Sequence[Row], requests: Sequence[tuple[str, int, int]]
     ) -> set[int]:
         """The numbers up to ``upto`` whose rows have already arrived by replication, out of order.

@@ -58,9 +58,9 @@ class BoundedConnection(psycopg.Connection[TupleRow]):
     def wait(self, gen: Any, interval: float = 0.05, timeout: float | None = None) -> Any:
         if timeout is not None:  # the caller's own limit: only versions of psycopg that have this parameter pass it
             return super().wait(gen, interval, timeout)
-        return super().wait(self._limited(gen), min(interval, self.seconds))
+        return super().wait(self._limit_wait(gen), min(interval, self.seconds))
 
-    def _limited(self, gen: Any) -> Any:
+    def _limit_wait(self, gen: Any) -> Any:
         """Wrap ``gen``, which psycopg resumes after every interval, so that it fails after ``seconds``."""
         deadline = time.monotonic() + self.seconds
         try:

@@ -27,7 +27,7 @@ PARTS = {
 
 def require(name: str, kind: Any, needed: Collection[str]) -> None:
     """Raise `BadInput` if the writer lacks one of the ``needed`` parts. The error lists all that it lacks."""
-    lacking = [part for part in PARTS if not _has(kind, part)]
+    lacking = [part for part in PARTS if not _has_part(kind, part)]
     if any(part in needed for part in lacking):
         raise BadInput(
             f"the writer {name!r} lacks {', '.join(PARTS[part] for part in lacking)}; nothing was written",
@@ -41,10 +41,10 @@ def adapt_overrides(subclass: type, *methods: Callable[..., Any]) -> None:
         parameters = list(inspect.signature(method).parameters)
         override = getattr(subclass, method.__name__)
         if not _accepts(override, *parameters):
-            setattr(subclass, method.__name__, _with_first(len(parameters) - 1, override))
+            setattr(subclass, method.__name__, _pass_first_arguments(len(parameters) - 1, override))
 
 
-def _with_first(count: int, override: Callable[..., Any]) -> Callable[..., Any]:
+def _pass_first_arguments(count: int, override: Callable[..., Any]) -> Callable[..., Any]:
     @wraps(override)
     def call(*arguments: Any, **options: Any) -> Any:
         return override(*arguments[:count], **options)
@@ -52,7 +52,7 @@ def _with_first(count: int, override: Callable[..., Any]) -> Callable[..., Any]:
     return call
 
 
-def _has(kind: Any, part: str) -> bool:
+def _has_part(kind: Any, part: str) -> bool:
     if part == "__init__":
         return _accepts(kind, "view", "step")
     if not isinstance(kind, type):  # a function that makes the writer

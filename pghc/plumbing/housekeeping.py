@@ -74,7 +74,7 @@ class Housekeeping:
             else:
                 self._tell(None)
 
-    def _begin(self, term: Term) -> None:
+    def _begin_term(self, term: Term) -> None:
         """From now on ask the primary of ``term``, in whose name progress is reported."""
         if self._primary:
             self._primary.close()
@@ -87,7 +87,7 @@ class Housekeeping:
         self._skips = 0  # after an error, the next turn is not skipped
         term = self._log.term()
         if term != self._term:
-            self._begin(term)
+            self._begin_term(term)
         assert self._primary
         first = self._log.begins_after
         now = self._primary.ends()
@@ -105,7 +105,7 @@ class Housekeeping:
         """Report progress, truncate the log, and look for a stall. ``before``: the cursor of the last turn."""
         assert self._primary
         if self._log.ordering(self._cursor.chain) != "log":  # its rows do not come from the log
-            self._bound("the log of a chain with another ordering is not truncated; begin a chain with causal")
+            self._limit_log_size("the log of a chain with another ordering is not truncated; begin a chain with causal")
             return
         tip = self._log.check(term.node, self._cursor.position, first)
         secured = self._secured.look(now)
@@ -115,7 +115,7 @@ class Housekeeping:
         behind = min(reports, key=reports.__getitem__)
         self._log.truncate(reports[behind])
         if tip - reports[behind] > SMALL_LOG_ENTRIES:
-            self._bound(f"it waits for {behind}, which has safely settled it up to position {reports[behind]}")
+            self._limit_log_size(f"it waits for {behind}, which has safely settled it up to position {reports[behind]}")
         else:
             self._log.allow(True)
         self._standstill = self._standstill + 1 if before == self._cursor and self._cursor.position < tip else 0
@@ -143,7 +143,7 @@ class Housekeeping:
                 node=term.node,
             )
 
-    def _bound(self, why: str) -> None:
+    def _limit_log_size(self, why: str) -> None:
         """Block new entries while the log is full. ``why`` it does not shrink is for the error."""
         if (size := self._log.size()) is not None:
             self._log.allow(size < LOG_BYTES, f"{size / 1e6:.0f} MB: {why}")

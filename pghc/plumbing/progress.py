@@ -38,7 +38,7 @@ class Progress:
 
     def wait_for(self, position: int, timeout: float) -> Cursor:
         with self._moved:
-            self._begin()
+            self._start_listener()
             deadline = time.monotonic() + timeout
             self._moved.wait_for(lambda: self._cursor, timeout)
             if self._cursor is None:
@@ -51,10 +51,10 @@ class Progress:
     def heard(self, within: float) -> Cursor | None:
         """The cursor, if it was read in the last ``within`` seconds; else None."""
         with self._moved:
-            self._begin()
+            self._start_listener()
             return self._cursor if time.monotonic() - self._heard <= within else None
 
-    def _begin(self) -> None:
+    def _start_listener(self) -> None:
         if self._thread is None:
             self._thread = threading.Thread(target=self._run, name=f"listen {self._store.node}", daemon=True)
             self._thread.start()
@@ -74,12 +74,12 @@ class Progress:
                 # The notification itself is not trusted, as every client can send one
                 asked = time.monotonic()
                 current = connection.execute(CURSOR).fetchone()
-                self._set(node, Cursor(*current or ()), asked)
+                self._update_cursor(node, Cursor(*current or ()), asked)
                 while not self._stop.is_set() and node == self._store.node:
                     if list(connection.notifies(timeout=0.5, stop_after=1)):
                         break
 
-    def _set(self, node: str, cursor: Cursor, asked: float) -> None:
+    def _update_cursor(self, node: str, cursor: Cursor, asked: float) -> None:
         with self._moved:
             self._heard = asked
             if node != self._node:  # after a fail-over the new primary may have less

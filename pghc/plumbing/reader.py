@@ -208,7 +208,7 @@ class Reader(Closing):
             yield self._held
             return
         deadline = time.monotonic() + (self.timeout if timeout is None else max(timeout, 0.001))
-        pool, connection = self._get(what, deadline)
+        pool, connection = self._borrow_connection(what, deadline)
         try:
             connection.seconds = remaining(deadline)
             yield connection
@@ -264,7 +264,9 @@ class Reader(Closing):
             open=True,
         )
 
-    def _get(self, what: str, deadline: float) -> tuple[ConnectionPool[BoundedConnection], BoundedConnection]:
+    def _borrow_connection(
+        self, what: str, deadline: float
+    ) -> tuple[ConnectionPool[BoundedConnection], BoundedConnection]:
         while True:
             pool = self._pool
             left = deadline - time.monotonic()
@@ -334,9 +336,11 @@ class Primary(Reader):
 
     def _suspect(self) -> None:
         if self._follower is None and self._looking.acquire(blocking=False):
-            threading.Thread(target=self._look, name=f"look for {self.region}'s primary", daemon=True).start()
+            threading.Thread(
+                target=self._look_up_primary, name=f"look for {self.region}'s primary", daemon=True
+            ).start()
 
-    def _look(self) -> None:
+    def _look_up_primary(self) -> None:
         try:
             client = connect(self.view, timeout=LOOKUP_SECONDS)
             try:

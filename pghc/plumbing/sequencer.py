@@ -124,7 +124,7 @@ class Sequencer(Closing):
         try:
             while True:
                 self.await_room("append to the log", remaining(deadline))
-                segment = self._current(remaining(deadline))
+                segment = self._current_segment(remaining(deadline))
                 try:
                     results = self._create(segment, data).get(timeout=remaining(deadline))
                 except LOST:
@@ -158,10 +158,10 @@ class Sequencer(Closing):
         The entry's position is ``position_of(segment, result.get(...))``. Entries of one session keep their order.
         Unlike `take`, it does not wait for room, retry, or rotate a full segment.
         """
-        segment = self._current(1.0)
+        segment = self._current_segment(1.0)
         return segment, self._create(segment, entry.encode())
 
-    def _current(self, timeout: float) -> Segment:
+    def _current_segment(self, timeout: float) -> Segment:
         """The segment in which to create entries."""
         if self._doubted:
             with self._guarded("look at the log again", timeout) as deadline:
@@ -481,9 +481,9 @@ class Sequencer(Closing):
         try:
             names, log = self.client.get_children_async(LOG, include_data=True).get(timeout=remaining(deadline))
         except zk.NoNodeError:
-            raise self._gone() from None
+            raise self._missing_log_error() from None
         if not names:  # the log always has a segment
-            raise self._gone()
+            raise self._missing_log_error()
         if log.czxid != self._born:  # another log: ZooKeeper had lost its data
             self._born = log.czxid
             self._seen = 0
@@ -505,7 +505,7 @@ class Sequencer(Closing):
                 self._segments = segments or self._segments
         return self
 
-    def _gone(self) -> ClusterError:
+    def _missing_log_error(self) -> ClusterError:
         return ClusterError(
             f"{self.region}: the log is missing in ZooKeeper, whose data was deleted",
             "Restore ZooKeeper's data, or begin a new chain without these rows, as `pghc run` does",
@@ -526,7 +526,7 @@ class Sequencer(Closing):
         stat = self.client.exists_async(segment.path).get(timeout=remaining(deadline))
         if stat is None:
             raise zk.NoNodeError
-        return _last(segment, stat)
+        return _last_position(segment, stat)
 
     def _last_in(self, segment: Segment, parent: IAsyncResult, deadline: float) -> int:
         """The last position in ``segment``, from the pending answer of its node, ``parent``. Raises `NoNodeError`.
@@ -541,8 +541,8 @@ class Sequencer(Closing):
             if segment.number + 1 not in self._known:
                 self.next_segment(segment, remaining(deadline))
             following = self._known.get(segment.number + 1, segment)  # or both are truncated
-            return min(_last(segment, stat), following.base)
-        return _last(segment, stat)
+            return min(_last_position(segment, stat), following.base)
+        return _last_position(segment, stat)
 
     # The session
 
@@ -599,7 +599,7 @@ def _segment_path(number: int) -> str:
     return Segment(number, base=0).path  # the path does not depend on the base
 
 
-def _last(segment: Segment, stat: ZnodeStat) -> int:
+def _last_position(segment: Segment, stat: ZnodeStat) -> int:
     """The last position in ``segment``: its node counts creations plus deletions, and the remaining children."""
     created = (int(stat.cversion) + int(stat.numChildren)) // 2
     return segment.base + created

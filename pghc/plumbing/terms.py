@@ -45,10 +45,10 @@ def current(client: Client, view: View, region: str, timeout: float = 5.0) -> Te
     deadline = time.monotonic() + timeout
     with suppress(zk.NodeExistsError):
         with suppress(zk.NoNodeError):
-            return _term(client.get_async(path(region)).get(timeout=timeout))
+            return _decode_term(client.get_async(path(region)).get(timeout=timeout))
         data = _encode(view.primary(region))
         client.create_async(path(region), data, makepath=True).get(timeout=remaining(deadline))
-    return _term(client.get_async(path(region)).get(timeout=remaining(deadline)))
+    return _decode_term(client.get_async(path(region)).get(timeout=remaining(deadline)))
 
 
 def succeed(
@@ -88,25 +88,25 @@ class Follower:
         self._path = path(region)
         self._changed = changed
         client.add_listener(self._on_state)
-        self._look()
+        self._watch_term()
 
     def _on_state(self, state: str) -> None:
         if state == KazooState.CONNECTED:  # a watch may have been lost with the connection
-            self._look()
+            self._watch_term()
 
-    def _look(self, _event: object = None) -> None:
+    def _watch_term(self, _event: object = None) -> None:
         if self._client.connected:
-            self._client.get_async(self._path, watch=self._look).rawlink(self._answered)
+            self._client.get_async(self._path, watch=self._watch_term).rawlink(self._on_answer)
 
-    def _answered(self, answer: IAsyncResult) -> None:
+    def _on_answer(self, answer: IAsyncResult) -> None:
         if answer.exception is None:
-            self._changed(_term(answer.get_nowait()))
+            self._changed(_decode_term(answer.get_nowait()))
 
 
 def _encode(node: str) -> bytes:
     return json.dumps({"node": node}).encode()
 
 
-def _term(found: Any) -> Term:
+def _decode_term(found: Any) -> Term:
     data, stat = found
     return Term(stat.version, json.loads(data)["node"])

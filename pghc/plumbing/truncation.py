@@ -16,7 +16,7 @@ from itertools import pairwise
 
 from kazoo import exceptions as zk
 
-from pghc.plumbing._direct import four_letters
+from pghc.plumbing._direct import ask_four_letter_word
 from pghc.plumbing.arguments import remaining
 from pghc.plumbing.entries import LOG, Segment, node_data
 from pghc.plumbing.zookeeper import Client
@@ -90,7 +90,7 @@ def _delete_tree(client: Client, path: str, deadline: float) -> None:
 def server_bytes(server: Address, timeout: float) -> int | None:
     """About how many bytes this ZooKeeper server holds; None if it does not answer."""
     try:
-        found = re.search(r"zk_approximate_data_size\t(\d+)", four_letters(server, "mntr", timeout))
+        found = re.search(r"zk_approximate_data_size\t(\d+)", ask_four_letter_word(server, "mntr", timeout))
     except OSError:
         return None
     return int(found[1]) if found else None

@@ -74,7 +74,7 @@ _started_lock = threading.Lock()
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection; our errors say more
 
 
-class _Threads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
+class _UntracedThreads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
     """Starts kazoo's threads so that they keep running at a breakpoint of JupyterLab's debugger.
 
     Otherwise the session would expire.
@@ -111,7 +111,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
     """
 
     def __init__(self, **options: Any) -> None:
-        options.setdefault("handler", _Threads())
+        options.setdefault("handler", _UntracedThreads())
         super().__init__(**options)
         self._connection = _KazooConnection(self, self._conn_retry.copy(), logger=self.logger)
 

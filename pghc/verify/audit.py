@@ -32,7 +32,7 @@ def audit(reader: Reader, last: int | None = None, *, patience: float = SETTLE_S
     Entries from different regions may arrive out of order, so a gap may last ``patience`` seconds. If it lasts longer,
     the verdict is unknown, unless the entry was here before. `audit_regions` can tell whether the entry exists.
     """
-    with _judged(reader, last, patience) as (now, verdict, missing):
+    with _judge_snapshot(reader, last, patience) as (now, verdict, missing):
         if missing > now.cursor().zk_id:
             why = f"entry {missing} is not here, and later ones are; only all regions together tell whether it exists"
             return replace(verdict, valid=None, reason=why)
@@ -47,7 +47,7 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
     """
     with ExitStack() as stack:
         primaries = [stack.enter_context(Primary(view, timeout=60)) for view in views.values()]
-        judged = [stack.enter_context(_judged(primary, last, SETTLE_SECONDS)) for primary in primaries]
+        judged = [stack.enter_context(_judge_snapshot(primary, last, SETTLE_SECONDS)) for primary in primaries]
         each = dict(zip(views, (verdict for _, verdict, _ in judged), strict=True))
         reached = []  # by each region, without a gap
         for name, (now, verdict, first) in zip(views, judged, strict=True):
@@ -58,14 +58,14 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
             else:
                 end = now.last()
                 reached.append((end.zk_id if end else 0, now))
-        if (invalid := _first_that_is(False, each)) is not None:
+        if (invalid := _first_verdict_with(False, each)) is not None:
             return invalid, each
         anomaly = _first_difference(reached)
         if anomaly and len({now.cursor().chain for now, _, _ in judged}) > 1:
             return Verdict(None, "a new chain has begun in some regions, and not yet in all"), each
     if anomaly:
         return Verdict(False, anomaly.explanation, (anomaly,), {"fork": 1}), each
-    if (unknown := _first_that_is(None, each)) is not None:
+    if (unknown := _first_verdict_with(None, each)) is not None:
         return unknown, each
     count = max(verdict.checked["entries"] for verdict in each.values())
     ends = dict(zip(views, (end for end, _ in reached), strict=True))
@@ -74,7 +74,7 @@ def audit_regions(views: Mapping[str, View], last: int | None = None) -> tuple[V
 
 
 @contextmanager
-def _judged(reader: Reader, last: int | None, patience: float) -> Iterator[tuple[Reader, Verdict, int]]:
+def _judge_snapshot(reader: Reader, last: int | None, patience: float) -> Iterator[tuple[Reader, Verdict, int]]:
     """The server in one snapshot, the verdict on it, and the first missing entry (0 if anything else offends).
 
     Explanations and comparisons must read from the same snapshot.
@@ -86,13 +86,13 @@ def _judged(reader: Reader, last: int | None, patience: float) -> Iterator[tuple
             only_gaps = not any(expected for _, _, _, expected, _ in anomalies)
             if not anomalies or not only_gaps or time.monotonic() > deadline:
                 missing = (anomalies[0][4] or max(anchor - 1, 0)) + 1 if anomalies and only_gaps else 0
-                deleted = _taken_away(now)
+                deleted = _judge_deleted_tail(now)
                 yield now, _verdict(now, anchor, count, bool(anomalies)) if deleted is None else deleted, missing
                 return
         time.sleep(0.1)  # stalled replication sends no notification
 
 
-def _taken_away(now: Reader) -> Verdict | None:
+def _judge_deleted_tail(now: Reader) -> Verdict | None:
     """The verdict on a server whose newest entries were deleted. All links hold, but its cursor is beyond them."""
     newest, reached = now.last(), now.cursor().zk_id
     first = (newest.zk_id if newest else 0) + 1
@@ -115,7 +115,7 @@ def _verdict(now: Reader, anchor: int, count: int, offends: bool) -> Verdict:
     return verdict
 
 
-def _first_that_is(valid: bool | None, each: Mapping[str, Verdict]) -> Verdict | None:
+def _first_verdict_with(valid: bool | None, each: Mapping[str, Verdict]) -> Verdict | None:
     for name, verdict in each.items():
         if verdict.valid is valid:
             return Verdict(valid, f"{name}: {verdict.reason}", verdict.anomalies, verdict.counts)

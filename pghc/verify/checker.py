@@ -67,11 +67,11 @@ def check(events: Iterable[Event], *, keep: int = 10) -> Verdict:
     """
     heard, findings = Observations(), Findings(keep)
     explain = Explanations(heard)
-    _Hearing(heard, findings, explain).hear(events)
+    _EventChecker(heard, findings, explain).hear(events)
     return Judgement(heard, findings, explain).verdict()
 
 
-class _Hearing:
+class _EventChecker:
     """Takes the events one by one, and finds the anomalies that a single event shows."""
 
     def __init__(self, heard: Observations, findings: Findings, explain: Explanations) -> None:
@@ -86,7 +86,7 @@ class _Hearing:
             if when < self._heard.start:
                 self._heard.start = when
             if kind == "final":
-                self._final(event)
+                self._take_final(event)
                 continue
             session = sessions.get(process)
             if session is None:
@@ -97,13 +97,13 @@ class _Hearing:
                 raise BadInput(what, "Order the events by time. All times must be from the same clock.")
             session.now = when
             if op == "read":
-                self._read(event, session)
+                self._check_read(event, session)
                 continue
             if request is None:
-                number = self._unnamed(event, session)
+                number = self._number_unnamed_append(event, session)
             elif (number := index.get(request, -1)) < 0:
                 number = appends.new(request, event)
-            asked = self._timely(event, session.appends)
+            asked = self._track_attempt(event, session.appends)
             if kind == "invoke":
                 if invoked[number] == ALWAYS:
                     invoked[number] = when
@@ -111,7 +111,7 @@ class _Hearing:
                     appends.asked_again(number, event)
                 opened[number] += 1
             elif kind == "ok":
-                self._acknowledged(number, event, session)
+                self._take_acknowledgement(number, event, session)
             elif kind == "info":
                 opened[number] += FOR_GOOD
             else:
@@ -120,7 +120,7 @@ class _Hearing:
 
     # Answers to clients
 
-    def _timely(self, event: Event, in_flight: dict[str | None, list[int]]) -> int:
+    def _track_attempt(self, event: Event, in_flight: dict[str | None, list[int]]) -> int:
         """Keep how many attempts of this request are in flight, and when the first was invoked.
 
         Returns when the answered attempt was invoked, or `ALWAYS` if that is unknown.
@@ -142,7 +142,7 @@ class _Hearing:
         del in_flight[request]
         return first_invoked if peak == 1 else ALWAYS  # an answer does not say which concurrent attempt it ends
 
-    def _unnamed(self, event: Event, session: Session) -> int:
+    def _number_unnamed_append(self, event: Event, session: Session) -> int:
         """The number of an append without a request id. Its process must have no other append in flight."""
         number, session.append = session.append, -1
         invoke = event.type == "invoke"
@@ -155,12 +155,12 @@ class _Hearing:
             session.append = number
         return number
 
-    def _acknowledged(self, number: int, event: Event, session: Session) -> None:
+    def _take_acknowledgement(self, number: int, event: Event, session: Session) -> None:
         appends, row = self._heard.appends, event.value
         if not isinstance(row, Row):
             raise BadInput(f"an append acknowledged to {event.process} at {event.time} has no row")
         zk_id = row.zk_id
-        if not self._witness(row, event.region):
+        if not self._keep_row(row, event.region):
             appends.open[number] += FOR_GOOD
             return
         if zk_id > session.own:
@@ -178,7 +178,7 @@ class _Hearing:
         elif event.time < appends.acked[number]:
             appends.acked[number] = event.time
 
-    def _witness(self, row: Row, where: str) -> bool:
+    def _keep_row(self, row: Row, where: str) -> bool:
         """Keep the row for its place. Returns False if it has no valid place."""
         zk_id, node_id, _ = row
         if zk_id < 1 or node_id not in self._node_ids:
@@ -190,22 +190,22 @@ class _Hearing:
                 return False
         first = self._heard.known.setdefault(zk_id, row)
         if first is not row and first != row:
-            self._rival(row)
+            self._keep_rival(row)
         return True
 
-    def _rival(self, row: Row) -> None:
+    def _keep_rival(self, row: Row) -> None:
         rivals = self._heard.rivals.setdefault(row.zk_id, [])
         if row not in rivals:
             rivals.append(row)
 
-    def _read(self, event: Event, session: Session) -> None:
+    def _check_read(self, event: Event, session: Session) -> None:
         if event.type == "invoke":
-            self._timely(event, session.reads)
+            self._track_attempt(event, session.reads)
             now = session.own, session.own_time, session.seen, session.seen_time
             session.told.setdefault(event.request_id, now)
             return
         own, own_time, seen, seen_time = session.told.get(event.request_id, (0, 0, 0, 0))
-        self._timely(event, session.reads)
+        self._track_attempt(event, session.reads)
         if event.request_id not in session.reads:
             session.told.pop(event.request_id, None)
         if event.type != "ok":
@@ -217,7 +217,7 @@ class _Hearing:
         add = self._findings.add
         at, below = read.watermark, 0
         for row in read.rows:
-            if not self._witness(row, event.region):
+            if not self._keep_row(row, event.region):
                 continue
             if row.zk_id < below:
                 raise BadInput(f"the rows that {event.process} read at {event.time} do not ascend")
@@ -242,7 +242,7 @@ class _Hearing:
 
     # The chains at the end
 
-    def _final(self, event: Event) -> None:
+    def _take_final(self, event: Event) -> None:
         if not isinstance(event.value, Final):
             raise BadInput(f"the final of {event.region} at {event.time} has no rows")
         key = event.region, event.node
@@ -251,7 +251,7 @@ class _Hearing:
             chain = self._heard.chains[key] = RegionChain(self._findings, event)
             self._heard.regions.setdefault(event.region)
         for row in chain.feed(event.value, self._heard.known, self._heard.proven):
-            self._rival(row)
+            self._keep_rival(row)
         if chain.requests is not None:
             chain.requests.feed(event, self._heard.appends)
         if chain.sound:

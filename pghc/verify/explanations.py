@@ -42,10 +42,10 @@ class Explanations:
         return both(chain.region for chain in self.heard.chains.values()
                     if chain.requests and (number, zk_id) in chain.requests.pairs())  # fmt: skip
 
-    def _known(self, zk_id: int) -> tuple[Row, ...]:
+    def _known_rows(self, zk_id: int) -> tuple[Row, ...]:
         return (self.heard.known[zk_id],) if zk_id in self.heard.known else ()
 
-    def _first_told(self, row: Row) -> int:
+    def _first_acknowledged_with(self, row: Row) -> int:
         """The first append that was acknowledged with this entry, or -1."""
         number = -1
         try:
@@ -59,7 +59,7 @@ class Explanations:
         """Explain a fork: the entries that claim one place, and where each was seen."""
 
         def said(row: Row) -> str:
-            number = self._first_told(row)
+            number = self._first_acknowledged_with(row)
             words = [f"acknowledged to {self._process(number)}"] if number >= 0 else []
             words += [f"in the chain of {', '.join(holders)}"] if (holders := self.heard.holders(row)) else []
             return f"{named(row)}, {' and '.join(words) or 'returned by a read'}"
@@ -119,7 +119,7 @@ class Explanations:
         made = both(f"entry {one}{within(self._where(number, one))}" for one in (first, zk_id))
         return Anomaly("exactly-once", zk_id, "", "one entry for one append", made,
                        f"append {self.request(number)} of {self._asker(number)} made more than one entry: {made}",
-                       self._known(first) + self._known(zk_id))  # fmt: skip
+                       self._known_rows(first) + self._known_rows(zk_id))  # fmt: skip
 
     def two_requests(self, chain: RegionChain, zk_id: int, numbers: tuple[int, int]) -> Anomaly:
         requests = both(map(self.request, numbers))
@@ -130,12 +130,12 @@ class Explanations:
     def aborted_read(self, number: int, zk_id: int) -> Anomaly:
         return Anomaly("aborted-read", zk_id, "", "nothing of an append that failed", f"entry {zk_id}",
                        f"append {self.request(number)} of {self._asker(number)} failed for certain, but it "
-                       f"is entry {zk_id}{within(self._where(number, zk_id))}", self._known(zk_id))  # fmt: skip
+                       f"is entry {zk_id}{within(self._where(number, zk_id))}", self._known_rows(zk_id))  # fmt: skip
 
     def unexpected(self, number: int, zk_id: int) -> Anomaly:
         return Anomaly("unexpected", zk_id, "", "an append of this history", f"request {self.request(number)}",
                        f"entry {zk_id}{within(self._where(number, zk_id))} belongs to request {self.request(number)}, "
-                       "which is not in this history", self._known(zk_id))  # fmt: skip
+                       "which is not in this history", self._known_rows(zk_id))  # fmt: skip
 
     def unclaimed(self, chain: RegionChain, zk_id: int) -> Anomaly:
         """Explain an entry that has no request in its region's table."""
@@ -154,7 +154,7 @@ class Explanations:
     def unwritten(self, chain: RegionChain, number: int, zk_id: int) -> Anomaly:
         """Explain a request in a region's table whose entry that region lacks."""
         why = f"append {self.request(number)} is entry {zk_id} in the table of {chain.region}, which lacks this entry"
-        return Anomaly("lost", zk_id, chain.region, f"entry {zk_id}", "nothing", why, self._known(zk_id))
+        return Anomaly("lost", zk_id, chain.region, f"entry {zk_id}", "nothing", why, self._known_rows(zk_id))
 
     def reordered(self, earlier: int, later: int) -> Anomaly:
         one, other = self.heard.row(earlier), self.heard.row(later)
@@ -179,19 +179,19 @@ class Explanations:
 
     def stale(self, event: Event, at: int) -> Anomaly:
         position = event.value.position
-        return self._late("stale", event, at, position, f"although it had passed position {position}")
+        return self._explain_old_read("stale", event, at, position, f"although it had passed position {position}")
 
     def own(self, event: Event, at: int, own: int, when: int) -> Anomaly:
         """Explain a read that violates read-your-writes."""
         why = f"although entry {own} had been acknowledged to it at {self._when(when)}"
-        return self._late("read-your-writes", event, at, own, why)
+        return self._explain_old_read("read-your-writes", event, at, own, why)
 
     def back(self, event: Event, at: int, seen: int, when: int) -> Anomaly:
         """Explain a read that violates monotonic reads."""
         why = f"although it had read up to {seen} at {self._when(when)}"
-        return self._late("monotonic-reads", event, at, seen, why)
+        return self._explain_old_read("monotonic-reads", event, at, seen, why)
 
-    def _late(self, kind: str, event: Event, at: int, expected: int, why: str) -> Anomaly:
+    def _explain_old_read(self, kind: str, event: Event, at: int, expected: int, why: str) -> Anomaly:
         return Anomaly(kind, expected, event.region, f"entries up to {expected}", f"entries up to {at}",
                        f"{event.process} read only up to entry {at} from {event.node or event.region} at "
                        f"{self._when(event.time)}, {why}", event.value.rows[-1:], (event,))  # fmt: skip

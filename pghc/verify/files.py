@@ -47,7 +47,7 @@ def text_lines(path: StrPath) -> Iterator[bytes]:
             yield from content
 
 
-def _unjoined(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, bytes]]:
+def _split_joined_values(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, bytes]]:
     for number, line in lines:
         if b"}{" in line or b"][" in line or b"\xef\xbb\xbf" in line:
             for part in _JOINT.sub(lambda match: match[0] or b"\n", line).splitlines(keepends=True):
@@ -102,7 +102,7 @@ def lines(path: StrPath, joined: bool = False) -> Iterator[tuple[int, bytes]]:
     """
     number = 0
     numbered = enumerate(text_lines(path), 1)
-    separate = _unjoined(numbered) if joined else numbered
+    separate = _split_joined_values(numbered) if joined else numbered
     try:
         for number, line in json_values(separate):
             yield number, line

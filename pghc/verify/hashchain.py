@@ -67,12 +67,12 @@ class Walk:
 
     def feed(self, rows: Sequence[Row]) -> bool:
         """Take the next entries, ascending. Returns whether they are right. Raises `BadInput`."""
-        passed = self._passes(rows)
+        passed = self._skip_if_valid(rows)
         if not passed:
             self._inspect(rows)
         return passed
 
-    def _passes(self, rows: Sequence[Row]) -> bool:
+    def _skip_if_valid(self, rows: Sequence[Row]) -> bool:
         """Whether these entries are right. If so, go past them. C functions do the work for each entry."""
         if not rows:
             return True
@@ -104,7 +104,7 @@ class Walk:
             if zk_id > at:
                 if zk_id != at + 1:
                     self.gaps.append((at + 1, zk_id - 1))
-                    explain = partial(self._gap, at + 1, zk_id - 1, here[-1:], row)
+                    explain = partial(self._explain_gap, at + 1, zk_id - 1, here[-1:], row)
                     if self.lagging:
                         self.unjudged.append((*self.gaps[-1], explain))
                         here, self._anchored = [], True
@@ -117,7 +117,7 @@ class Walk:
             elif zk_id < at:
                 raise BadInput(f"entry {zk_id}{within(self.where)} comes after entry {at}", "Order the rows by zk_id.")
             elif row in here:
-                findings.add("duplicate", zk_id, partial(self._duplicate, row))
+                findings.add("duplicate", zk_id, partial(self._explain_duplicate, row))
                 continue
             else:
                 findings.add("fork", zk_id, partial(fork, (*here, row), self.where))
@@ -130,25 +130,25 @@ class Walk:
             if before:
                 self.links += 1
                 if link(zk_id, node_id, before[0][2]) != digest and not _follows(row, before[1:]):
-                    findings.add("link", zk_id, partial(self._broken, row, before[0], tuple(recent)))
+                    findings.add("link", zk_id, partial(self._explain_broken_link, row, before[0], tuple(recent)))
             elif not self._anchored:
                 self.links += 1
                 if link(zk_id, node_id, ROOT) != digest:
-                    findings.add("link", zk_id, partial(self._broken, row, None, ()))
+                    findings.add("link", zk_id, partial(self._explain_broken_link, row, None, ()))
             recent.append(row)
         self.at, self._here, self._before = at, here, before
 
-    def _gap(self, first: int, last: int, below: list[Row], above: Row) -> Anomaly:
+    def _explain_gap(self, first: int, last: int, below: list[Row], above: Row) -> Anomaly:
         missing = f"entry {first} is" if first == last else f"entries {first} to {last} are"
         next_one = f"{'after ' + named(below[0]) if below else 'at the beginning'} comes {named(above)}"
         return Anomaly("gap", first, self.where, f"entry {first}", named(above),
                        f"{missing} missing{within(self.where)}: {next_one}", (*below, above))  # fmt: skip
 
-    def _duplicate(self, row: Row) -> Anomaly:
+    def _explain_duplicate(self, row: Row) -> Anomaly:
         return Anomaly("duplicate", row[0], self.where, "one entry", "the same entry twice",
                        f"{named(row)} is there twice{within(self.where)}", (row, row))  # fmt: skip
 
-    def _broken(self, row: Row, before: Row | None, recent: tuple[Row, ...]) -> Anomaly:
+    def _explain_broken_link(self, row: Row, before: Row | None, recent: tuple[Row, ...]) -> Anomaly:
         zk_id, node_id, digest = row
         expected = link(zk_id, node_id, before[2] if before else ROOT)
         why = f"entry {zk_id} of {node_id}{within(self.where)} holds hash {digest!r}, "

@@ -305,19 +305,19 @@ def _rows(value: Iterable[_RowJson], raw: Raw) -> tuple[Row, ...]:
     return tuple(map(_make_row, map(_columns, value)))
 
 
-def _append(raw: Raw) -> Row:
+def _parse_append(raw: Raw) -> Row:
     row = _decode_row(raw)
     return _make_row((row.zk_id, row.node_id, row.hash.lower()))
 
 
-def _read(raw: Raw) -> Read:
+def _parse_read(raw: Raw) -> Read:
     value = _decode_read(raw)
     if isinstance(value, list):
         return Read(0, value[-1].zk_id if value else 0, _rows(value, raw))
     return Read(value.position or 0, value.watermark, _rows(value.rows, raw))
 
 
-def _final(raw: Raw) -> Final:
+def _parse_final(raw: Raw) -> Final:
     value = _decode_final(raw)
     if isinstance(value, list):
         return Final(_rows(value, raw))
@@ -325,13 +325,13 @@ def _final(raw: Raw) -> Final:
     return Final(_rows(value.rows, raw), value.more, requests, value.caught_up, value.alone)
 
 
-def _any(raw: Raw) -> Any:
+def _parse_any(raw: Raw) -> Any:
     return None if raw == b"null" else _decode_any(raw)
 
 
 _decode_value: dict[tuple[str, str], Callable[[Raw], Any]] = {
-    **{(kind, op): _any for kind in ("invoke", "fail", "info") for op in ("append", "read")},
-    ("ok", "append"): _append,
-    ("ok", "read"): _read,
-    ("final", "read"): _final,
+    **{(kind, op): _parse_any for kind in ("invoke", "fail", "info") for op in ("append", "read")},
+    ("ok", "append"): _parse_append,
+    ("ok", "read"): _parse_read,
+    ("final", "read"): _parse_final,
 }

@@ -39,7 +39,7 @@ class Judgement:
         }
         self._find_awaited()
         if not self._chains:
-            self._find_broken_links_of_what_was_told()
+            self._find_broken_links_in_answers()
         for zk_id, rivals in heard.rivals.items():
             self._findings.add("fork", zk_id, partial(self._explain.claims, zk_id, rivals))
         self._find_shared(order)
@@ -52,16 +52,16 @@ class Judgement:
             self._find_excess(order, indefinite)
         self._find_reordered(order)
         self._find_future_reads(order)
-        unchecked = self._unchecked()
+        unchecked = self._unchecked_parts()
         if self._findings.counts:
             return self._findings.verdict(checked, unchecked)
-        if reason := self._unknown():
+        if reason := self._why_unknown():
             return Verdict(None, reason, checked=checked, unchecked=unchecked)
-        return Verdict(True, self._praise(checked["appends"]), checked=checked, unchecked=unchecked)
+        return Verdict(True, self._why_valid(checked["appends"]), checked=checked, unchecked=unchecked)
 
     # Verdicts without an anomaly
 
-    def _unchecked(self) -> tuple[str, ...]:
+    def _unchecked_parts(self) -> tuple[str, ...]:
         if not self._chains:
             return ("lost appends and regions that disagree, as no chain was read at the end",)
         unchecked = []
@@ -76,7 +76,7 @@ class Judgement:
                 unchecked.append(f"{count(len(places), 'entry')} that {chain.region} may still receive")
         return tuple(unchecked)
 
-    def _unknown(self) -> str:
+    def _why_unknown(self) -> str:
         """Why the verdict is unknown, or an empty string."""
         if not self._known:
             return "nothing was written: no append was acknowledged and no chain holds an entry"
@@ -91,7 +91,7 @@ class Judgement:
                 return f"{region} had not caught up when its chain was read: it {lacks}. Nothing else is wrong"
         return ""
 
-    def _praise(self, acknowledged: int) -> str:
+    def _why_valid(self, acknowledged: int) -> str:
         parts = []
         if acknowledged:
             parts.append(f"{count(acknowledged, 'acknowledged append')} in real-time order, each in its place once")
@@ -126,7 +126,7 @@ class Judgement:
                 elif bisect_right(missing, last) - bisect_left(missing, first) <= last - first:
                     self._findings.add("gap", first, explain)
 
-    def _find_broken_links_of_what_was_told(self) -> None:
+    def _find_broken_links_in_answers(self) -> None:
         below = Row(0, "", ROOT)
         for zk_id in sorted(self._known):
             row = self._known[zk_id]

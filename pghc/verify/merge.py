@@ -23,7 +23,7 @@ def merge(paths: Iterable[StrPath], out: StrPath) -> None:
     `BadInput` for a line without a time or out of order.
     """
     with replacing(out) as file:
-        file.writelines(line for _, line in heapq.merge(*map(_timed, paths), key=itemgetter(0)))
+        file.writelines(line for _, line in heapq.merge(*map(_read_timed_lines, paths), key=itemgetter(0)))
 
 
 @contextmanager
@@ -38,20 +38,20 @@ def ordered(path: StrPath) -> Iterator[Path]:
         return
     with TemporaryDirectory(prefix="pghc-history-") as folder:
         copy = Path(folder, Path(path).name)
-        _copy(path, copy)
+        _copy_in_order(path, copy)
         yield copy
 
 
 def _in_order(path: StrPath) -> bool:
     try:
-        for _ in _timed(path):
+        for _ in _read_timed_lines(path):
             pass
     except BadInput:
         return False
     return True
 
 
-def _copy(path: StrPath, copy: Path) -> None:
+def _copy_in_order(path: StrPath, copy: Path) -> None:
     latest: dict[str, int] = {}
     asked: dict[tuple[str, str, str | None], int] = {}
     in_order = newest_first = True
@@ -73,26 +73,26 @@ def _copy(path: StrPath, copy: Path) -> None:
         raise BadInput(two_clocks, "All times must be from the same clock.")
     if not in_order:
         with open(copy, "rb") as file:
-            kept = sorted(file, key=_moment)
+            kept = sorted(file, key=_sort_key)
         with open(copy, "wb") as out:
             out.writelines(kept)
 
 
-class _Timed(Struct):
+class _TimedLine(Struct):
     time: int
     type: str = ""
 
 
-_decode = json.Decoder(_Timed, strict=False).decode
+_decode = json.Decoder(_TimedLine, strict=False).decode
 
 
-def _moment(line: bytes) -> tuple[int, bool, bool]:
+def _sort_key(line: bytes) -> tuple[int, bool, bool]:
     """The time of a line. At the same time, requests come first, because an answer before them would limit theirs."""
     event = _decode(line)
     return event.time, event.type != "invoke", event.type == "final"
 
 
-def _timed(path: StrPath) -> Iterator[tuple[int, bytes]]:
+def _read_timed_lines(path: StrPath) -> Iterator[tuple[int, bytes]]:
     before = None
     for number, line in lines(path):
         try:

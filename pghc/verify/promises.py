@@ -125,8 +125,8 @@ class Kept:
         if self.strongest in MODELS:
             return self.strongest
         broken = [name for name in GUARANTEES if name in self.broken]
-        parts = [f"keeps only {_listed(self.guarantees)}"] if self.guarantees else []
-        parts += [f"breaks {_listed(broken)}"] if broken else []
+        parts = [f"keeps only {_join_names(self.guarantees)}"] if self.guarantees else []
+        parts += [f"breaks {_join_names(broken)}"] if broken else []
         return "; ".join(parts) or "none"
 
     @property
@@ -151,16 +151,16 @@ class Kept:
         printer.text(str(self))
 
     def _repr_html_(self) -> str:
-        rows = "".join(f"<tr>{_cells(name, self._said(name))}</tr>" for name in (*MODELS, *GUARANTEES))
+        rows = "".join(f"<tr>{_cells(name, self._describe_result(name))}</tr>" for name in (*MODELS, *GUARANTEES))
         return f"<p><b>{self.summary}</b></p><table>{rows}</table>"
 
-    def _said(self, name: str) -> str:
+    def _describe_result(self, name: str) -> str:
         if contradiction := self.broken.get(name):
             return f"✗ {contradiction.explanation}"
         return "✓" if self.bound.get(name, 1) else "✓ (it never applied)"
 
 
-def _listed(names: Sequence[str]) -> str:
+def _join_names(names: Sequence[str]) -> str:
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} and {names[-1]}"
 
 
@@ -180,7 +180,7 @@ def decide(operations: Iterable[Operation]) -> Kept:
     broken: dict[str, Contradiction] = {}
     for model, judge in _JUDGES.items():
         if judge(found) is not None:
-            broken[model] = _least(model, found, judge)
+            broken[model] = _minimal_contradiction(model, found, judge)
     bound: dict[str, int] = {guarantee: sum(1 for _ in look(found)) for guarantee, look in _LOOKS.items()}
     return Kept(found, broken | broken_guarantees(found), bound)
 
@@ -241,19 +241,19 @@ def _reads(operations: Sequence[Operation], process: str | None = None) -> list[
 Judge = Callable[[Sequence[Operation]], str | None]
 
 
-def _linearizable(operations: Sequence[Operation]) -> str | None:
+def _why_not_linearizable(operations: Sequence[Operation]) -> str | None:
     if _order_exists(operations, _reads(operations), lambda n, m: operations[n].before(operations[m])):
         return None
     return "no single order keeps real time and has exactly the values of each read before it"
 
 
-def _sequential(operations: Sequence[Operation]) -> str | None:
+def _why_not_sequential(operations: Sequence[Operation]) -> str | None:
     if _order_exists(operations, _reads(operations), _program_order(operations)):
         return None
     return "no single order keeps that of each process and has exactly the values of each read before it"
 
 
-def _causal(operations: Sequence[Operation]) -> str | None:
+def _why_not_causal(operations: Sequence[Operation]) -> str | None:
     effects = _effects(operations)
     for process in dict.fromkeys(each.process for each in operations):
         if not _order_exists(operations, _reads(operations, process), lambda n, m: m in effects[n]):
@@ -278,13 +278,13 @@ def _effects(operations: Sequence[Operation]) -> list[set[int]]:
 
 
 _JUDGES: dict[Model, Judge] = {
-    "linearizable": _linearizable,
-    "sequentially consistent": _sequential,
-    "causal": _causal,
+    "linearizable": _why_not_linearizable,
+    "sequentially consistent": _why_not_sequential,
+    "causal": _why_not_causal,
 }
 
 
-def _least(model: Model, operations: Sequence[Operation], judge: Judge) -> Contradiction:
+def _minimal_contradiction(model: Model, operations: Sequence[Operation], judge: Judge) -> Contradiction:
     """A minimal contradiction: operations are removed, the last answer first, as long as one remains.
 
     The result is the earliest contradiction, and one-minimal (Zeller, Hildebrandt, *Simplifying and Isolating
@@ -296,7 +296,7 @@ def _least(model: Model, operations: Sequence[Operation], judge: Judge) -> Contr
     def why() -> str | None:
         return judge(
             [
-                each if keep else _forgotten(each)
+                each if keep else _anonymise(each)
                 for each, keep in zip(left, known, strict=True)
                 if keep or each.op == "append"
             ]
@@ -309,7 +309,7 @@ def _least(model: Model, operations: Sequence[Operation], judge: Judge) -> Contr
     return Contradiction(model, tuple(those), f"{'; '.join(map(str, those))}: {why()}")
 
 
-def _forgotten(append: Operation) -> Operation:
+def _anonymise(append: Operation) -> Operation:
     """The append without its process and times. Reads can still return its value."""
     return append._replace(process="", invoked=ALWAYS, answered=None)
 

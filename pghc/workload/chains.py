@@ -112,7 +112,7 @@ class _ChainState(NamedTuple):
         return self.watermark, self.hash, self.last, self.early
 
 
-class _Reached(NamedTuple):
+class _HighestProgress(NamedTuple):
     """The highest progress that a region has reported."""
 
     position: int = 0
@@ -153,7 +153,7 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
         since = time.monotonic()
         deadline = since + limit
         before = None
-        reached = (_Reached(),) * len(regions)
+        reached = (_HighestProgress(),) * len(regions)
         while True:
             now = tuple(region.look() for region in regions)
             if now != before:
@@ -173,7 +173,7 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
             elif quiet > still or over:
                 if all(now) and _disagree(region.reader for region in regions):  # replication stops at a fork
                     return Settled(None, {}, now)
-                behind = _behind(regions, by_log=by_log)
+                behind = _find_lagging_regions(regions, by_log=by_log)
                 if over or not behind:
                     return Settled(None, behind, now)
             time.sleep(0.02 if quiet < still else 0.1)  # no notification says that changes have ended
@@ -192,19 +192,19 @@ def _have_same_chain(states: Sequence[State | None]) -> bool:
     return len(chains) == 1
 
 
-def _farther(reached: _Reached, state: State | None) -> _Reached:
+def _farther(reached: _HighestProgress, state: State | None) -> _HighestProgress:
     if state is None:
         return reached
     now = _ChainState(*state)
-    return max(reached, _Reached(now.position, now.watermark))
+    return max(reached, _HighestProgress(now.position, now.watermark))
 
 
 def have_moved(views: Sequence[View], since: Settled) -> bool:
     """Whether a region's chain has changed since it settled. Regions that do not answer are ignored."""
-    return any(state and not _stands(view, state) for view, state in zip(views, since.states, strict=True))
+    return any(state and not _is_unchanged(view, state) for view, state in zip(views, since.states, strict=True))
 
 
-def _stands(view: View, state: State) -> bool:
+def _is_unchanged(view: View, state: State) -> bool:
     region = _WatchedPrimary(view)
     try:
         return region.look() == state
@@ -250,7 +250,7 @@ class _WatchedPrimary:
         return [subscriber(row[0]) for row in self.reader.rows(query, self.end, what="watch replication")]
 
 
-def _behind(regions: Sequence[_WatchedPrimary], *, by_log: bool) -> dict[str, str]:
+def _find_lagging_regions(regions: Sequence[_WatchedPrimary], *, by_log: bool) -> dict[str, str]:
     """Each region that may still lack entries, with the reasons."""
     behind: dict[str, list[str]] = {}
     for region in regions:

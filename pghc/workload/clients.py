@@ -112,14 +112,14 @@ class RegionClients:
         else:
             job = self.job
             names = [f"{self.region}/{job.name}{number}{job.suffix}" for number in range(1, job.clients + 1)]
-            threads = [threading.Thread(target=self._client, args=(name,), name=name) for name in names]
+            threads = [threading.Thread(target=self._run_client, args=(name,), name=name) for name in names]
             for thread in threads:
                 thread.start()
             for thread in threads:
                 thread.join()
         return time.monotonic() - began
 
-    def _client(self, process: str) -> None:
+    def _run_client(self, process: str) -> None:
         chance = random.Random(f"{self.job.seed} {process}")  # noqa: S311  # no secrets: ids, turns
         turns = cycle(name for name in self.readers if name != self.node)
         seen = 0
@@ -158,7 +158,7 @@ class RegionClients:
                         self.recorder.flush()
                 self.acknowledged(asked)
                 if self.job.look:
-                    self._ask(process, self.node)
+                    self._read_server(process, self.node)
                 return row.zk_id  # the newest entry that the client has seen
         return seen
 
@@ -166,12 +166,12 @@ class RegionClients:
         """Read the newest entries from ``node``, or from the primary if that server is down or behind."""
         ordered = self.writer.ordered
         for name in dict.fromkeys((node, self.node)):
-            mark = self._ask(process, name, seen if ordered else 0, prefix=ordered)
+            mark = self._read_server(process, name, seen if ordered else 0, prefix=ordered)
             if mark is not None:
                 return max(seen, mark) if ordered else seen
         return seen
 
-    def _ask(self, process: str, name: str, position: int = 0, *, prefix: bool = True) -> int | None:
+    def _read_server(self, process: str, name: str, position: int = 0, *, prefix: bool = True) -> int | None:
         """Read the newest entries from a server that has reached ``position``. Returns its watermark, or None."""
         if self.recorder:
             self.recorder.invoke(process, self.region, "read", None, name)
@@ -240,14 +240,14 @@ class Pipeline:
                 self.refused.clear()
                 time.sleep(0.05)  # a server is unavailable: do not overload it
             if self.room.acquire(timeout=0.1):
-                self._ask([new_request_id() for _ in range(self.group)])
+                self._submit_group([new_request_id() for _ in range(self.group)])
         for _ in range(self.groups):  # the run ends when all appends are answered and recorded
             while not self.room.acquire(timeout=0.02):
                 self._give_up_late()
         if self.trouble:
             raise self.trouble
 
-    def _ask(self, requests: Sequence[str]) -> None:
+    def _submit_group(self, requests: Sequence[str]) -> None:
         clients, recorder, started = self.clients, self.clients.recorder, time.monotonic()
         if recorder:
             for request in requests:
@@ -261,16 +261,16 @@ class Pipeline:
         else:
             with clients.lock:
                 self.pending[future] = started, requests
-            future.add_done_callback(self._ended)
+            future.add_done_callback(self._finish_group)
 
     def _give_up_late(self) -> None:
         late = time.monotonic() - self.job.timeout
         with self.clients.lock:
             given_up = list(takewhile(lambda future: self.pending[future][0] < late, self.pending))
         for future in given_up:
-            self._ended(future, self.writer.give_up(future, self.job.timeout))
+            self._finish_group(future, self.writer.give_up(future, self.job.timeout))
 
-    def _ended(self, future: Future[list[Row]], error: PghcError | None = None) -> None:
+    def _finish_group(self, future: Future[list[Row]], error: PghcError | None = None) -> None:
         """Record the answer, or the ``error`` with which the append was given up, whichever is first."""
         with self.clients.lock:
             started, requests = self.pending.pop(future, (0.0, ()))

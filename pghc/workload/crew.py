@@ -48,26 +48,26 @@ class Crew(Stopwatch, ABC):
 
     def kill(self, region: str, step: str) -> None:
         """Kill the region's clients with SIGKILL as soon as one of them has done ``step``. Others replace them."""
-        raise self._cannot()
+        raise self._faults_unsupported()
 
     def lose_replies(self, region: str, step: str = "") -> None:
         """Break the clients' connections to ZooKeeper while a reply is on its way: now, or after the next ``step``."""
-        raise self._cannot()
+        raise self._faults_unsupported()
 
     def pause(self, region: str, seconds: float, step: str = "", behind: float = 0.0) -> None:
         """Pause all threads of the region's clients: now, or as soon as one of them has done ``step``.
 
         The thread that did ``step`` resumes ``behind`` seconds after the others have new sessions.
         """
-        raise self._cannot()
+        raise self._faults_unsupported()
 
     def await_pause(self, region: str, step: str, timeout: float, *, over: bool = False) -> bool:
         """Wait until the clients are paused at ``step``, or until this pause is ``over``. False on timeout."""
-        raise self._cannot()
+        raise self._faults_unsupported()
 
     def begin_chain(self) -> None:
         """Begin a new chain under the clients, as a program would that knows nothing of them. Returns at once."""
-        raise self._cannot()
+        raise self._faults_unsupported()
 
     def begun(self, timeout: float = 90.0) -> list[tuple[int, int]]:
         """When each `begin_chain` started and ended, in nanoseconds of the history's clock.
@@ -76,5 +76,5 @@ class Crew(Stopwatch, ABC):
         """
         return []
 
-    def _cannot(self) -> BadInput:
+    def _faults_unsupported(self) -> BadInput:
         return BadInput("faults need clients in processes of their own", "Run the writer by its name.")

@@ -302,9 +302,9 @@ class Users(Closing):
 
     def _watch(self) -> None:
         with suppress(zk.KazooException):  # closed before the first answer
-            self._client.ChildrenWatch(USERS, self._look)
+            self._client.ChildrenWatch(USERS, self._refresh_holders)
 
-    def _look(self, names: Sequence[str]) -> None:
+    def _refresh_holders(self, names: Sequence[str]) -> None:
         # Retried if the connection breaks, because kazoo calls this again only for changed names
         read = partial(self._client.retry, self._read, timeout=self._timeout)
         self._holders = self._read_all(names, read)

@@ -63,7 +63,7 @@ class ClientProcesses(Crew):
     def counts(self) -> Counter[str]:
         return sum((process.counts for lives in self._lives for process in lives), Counter())
 
-    def _of(self, region: str) -> list[_ClientProcess]:
+    def _processes_in(self, region: str) -> list[_ClientProcess]:
         return [lives[-1] for lives in self._lives if lives[-1].job.view.region == region]
 
     def watch(self, hear: Callable[[dict[str, Any]], None]) -> None:
@@ -72,24 +72,24 @@ class ClientProcesses(Crew):
             lives[-1].tell("watch")
 
     def kill(self, region: str, step: str) -> None:
-        for process in self._of(region):
+        for process in self._processes_in(region):
             if step in writer_class(process.job.writer).steps:
                 process.to_be_killed = True
                 process.tell(Kill(step))
 
     def lose_replies(self, region: str, step: str = "") -> None:
-        for process in self._of(region):
+        for process in self._processes_in(region):
             process.tell(LoseReplies(step))
 
     def pause(self, region: str, seconds: float, step: str = "", behind: float = 0.0) -> None:
-        for process in self._of(region):
+        for process in self._processes_in(region):
             process.forget(f"paused {step}", f"over {step}")
             process.tell(Pause(step, seconds, behind))
 
     def await_pause(self, region: str, step: str, timeout: float, *, over: bool = False) -> bool:
         word = f"over {step}" if over else f"paused {step}"
         deadline = time.monotonic() + timeout
-        return all(process.says(word, remaining(deadline)) for process in self._of(region))
+        return all(process.says(word, remaining(deadline)) for process in self._processes_in(region))
 
     def begin_chain(self) -> None:
         self._beginners.append(self._stack.enter_context(ChainBeginner(self._views)))

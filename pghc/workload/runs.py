@@ -85,7 +85,7 @@ def run(
                 record_inheritance(recorder, list(views.values()))
         jobs = _jobs(shares, views, parts if keep_history else None, plan, careful=during is not None)
         crew = stack.enter_context(ClientThreads(jobs, make) if make else ClientProcesses(jobs, list(views.values())))
-        ended = _work(crew, plan["seconds"], plan["timeout"] * 3 + 60, lease, progress, during)
+        ended = _run_clients(crew, plan["seconds"], plan["timeout"] * 3 + 60, lease, progress, during)
         begun = crew.begun()
         now = [backend.view(name) for name in views]  # a region may have failed over
         settle = partial(
@@ -154,7 +154,7 @@ def _jobs(
     ]
 
 
-def _work(
+def _run_clients(
     crew: Crew,
     seconds: float,
     patience: float,

@@ -67,9 +67,9 @@ def test_widgets_share_the_threads_that_read_the_servers_until_the_last_is_close
     *others, last = (Lab(Embedded(cluster.directory)).watch() for _ in range(3))
     assert of_one
     assert readers() == of_one
-    last._heard(last, {"do": "open"}, [])
+    last._handle_order(last, {"do": "open"}, [])
     assert len(readers()) == len(of_one) + 1
-    last._heard(last, {"do": "leave"}, [])
+    last._handle_order(last, {"do": "leave"}, [])
     for widget in (first, first, *others):
         widget.close()
     assert readers() == of_one
@@ -96,7 +96,7 @@ def test_a_widget_rests_after_its_view_has_stopped_asking_and_works_when_the_stu
     with closing(Lab(cluster).watch()) as widget:
         sent = []
         widget.send = sent.append
-        widget._heard(widget, {"do": "open"}, [])
+        widget._handle_order(widget, {"do": "open"}, [])
         time.sleep(2.5)
         assert working() == {"live", "watch"}, "a view cannot ask while its cell runs"
         shell.trigger("post_run_cell", None)
@@ -110,7 +110,7 @@ def test_a_widget_rests_after_its_view_has_stopped_asking_and_works_when_the_stu
         assert sent == []
 
         def has_events():
-            widget._heard(widget, {"do": "stay"}, [])
+            widget._handle_order(widget, {"do": "stay"}, [])
             return bool(sent)
 
         until("the view gets events again", has_events)

@@ -60,7 +60,7 @@ class Explorer:
         self.regions = regions
 
     def __call__(self, transactions, ordered=(), played=lambda: None, together=False, triples=False, **settings):
-        given = sources.read([transactions], ordered, config.checked({"repeats": 0} | settings))
+        given = sources.read([transactions], ordered, config.parse_settings({"repeats": 0} | settings))
         return Exploration(given, together, triples).run_on(self.regions, lambda _: None, played)
 
 

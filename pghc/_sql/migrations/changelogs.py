@@ -45,7 +45,7 @@ def roots(changelogs: list[Path]) -> list[Path]:
     return [changelog for changelog in changelogs if changelog.resolve() not in inner]
 
 
-def included(changelog: Path) -> list[Migration]:
+def included_files(changelog: Path) -> list[Migration]:
     """The SQL files of a changelog and its includes, in order. Only a sqlFile can run twice. Raises `BadInput`."""
     files, seen = [], set()
     left = [Migration(changelog)]
@@ -65,7 +65,7 @@ def included(changelog: Path) -> list[Migration]:
 def _includes(changelog: Path) -> list[Migration]:
     """The SQL files and changelogs that this changelog names directly, in order."""
     files = []
-    for kind, content in _parsed(changelog):
+    for kind, content in _parse_changelog(changelog):
         options = _options(content)
         if kind in ("property", "preConditions") or not _applies(options, changelog):
             continue
@@ -73,13 +73,13 @@ def _includes(changelog: Path) -> list[Migration]:
             files += _sql_files(content, changelog)
         elif kind in ("include", "includeAll"):
             if options.keys() & {"resourcecomparator", "resourcefilter", "filter"}:
-                raise _unread(changelog, "a filter or a comparator in Java")
-            target = _found(options, changelog)
+                raise _unsupported_error(changelog, "a filter or a comparator in Java")
+            target = _find_target(options, changelog)
             paths = [target] if kind == "include" else _all_below(target, options)
             for file in paths:
                 files.append(Migration(file, Tool.LIQUIBASE))
         elif _entries(content):
-            raise _unread(changelog, kind)
+            raise _unsupported_error(changelog, kind)
     return files
 
 
@@ -88,21 +88,21 @@ def _sql_files(changeset: str | Entries, changelog: Path) -> list[Migration]:
     for content in (changeset, *changes):
         for name, _ in _entries(content):
             if not _PLAIN.fullmatch(name):
-                raise _unread(changelog, name)
+                raise _unsupported_error(changelog, name)
     if not changes:
-        raise _unread(changelog, "a changeset without sqlFile")
+        raise _unsupported_error(changelog, "a changeset without sqlFile")
     in_transaction = _options(changeset).get("runintransaction", "true").lower() in liquibase.TRUE
-    files = [_found(options, changelog) for options in map(_options, changes) if _applies(options, changelog)]
+    files = [_find_target(options, changelog) for options in map(_options, changes) if _applies(options, changelog)]
     return [Migration(file, Tool.LIQUIBASE, is_sql_file=True, in_transaction=in_transaction) for file in files]
 
 
 def _applies(options: dict[str, str], changelog: Path) -> bool:
     if "${" in options.get("dbms", "") + options.get("ignore", ""):
-        raise _unread(changelog, "a property in dbms or ignore")
+        raise _unsupported_error(changelog, "a property in dbms or ignore")
     return liquibase.applies(options)
 
 
-def _unread(changelog: Path, part: str) -> BadInput:
+def _unsupported_error(changelog: Path, part: str) -> BadInput:
     return BadInput(f"{changelog} does more than include files: PGHC does not read {part}")
 
 
@@ -123,7 +123,7 @@ def _all_below(folder: Path, options: dict[str, str]) -> list[Path]:
     return files
 
 
-def _found(options: dict[str, str], changelog: Path) -> Path:
+def _find_target(options: dict[str, str], changelog: Path) -> Path:
     """The file or folder that an include or a sqlFile names.
 
     Liquibase has a search path, which usually holds a folder above the changelog.
@@ -145,13 +145,13 @@ def _found(options: dict[str, str], changelog: Path) -> Path:
     return nearest
 
 
-def _parsed(changelog: Path) -> Entries:
+def _parse_changelog(changelog: Path) -> Entries:
     text = text_of(changelog).removeprefix("\ufeff")
     try:
         if changelog.suffix.lower() == ".xml":
             document = _from_xml([ElementTree.fromstring(text)])  # noqa: S314 (it fetches no external entities)
         else:
-            document = _entries(_from_data(_loaded(text)))
+            document = _entries(_from_data(_parse_json_or_yaml(text)))
     except (ElementTree.ParseError, yaml.YAMLError, RecursionError) as error:
         why = " ".join(str(error).replace('in "<unicode string>",', "in").split())
         raise BadInput(f"cannot parse {changelog}: {why}") from None
@@ -160,7 +160,7 @@ def _parsed(changelog: Path) -> Entries:
     return _entries(dict(document)["databaseChangeLog"])
 
 
-def _loaded(text: str) -> object:
+def _parse_json_or_yaml(text: str) -> object:
     """Parse JSON or YAML. Liquibase reads JSON as YAML, so its JSON may have comments and trailing commas."""
     with suppress(ValueError):
         return json.loads(text)

@@ -30,7 +30,7 @@ def is_script(path: Path) -> bool:
     return is_migration(path) or bool(_CALLBACK.fullmatch(path.name))
 
 
-def has_its_name(path: Path) -> bool:
+def has_flyway_name(path: Path) -> bool:
     """Whether Flyway knows the file's name: a script, or a callback for another event, such as afterClean.sql."""
     return is_script(path) or bool(re.fullmatch(r"(?:(?:before|after)[A-Z][A-Za-z]*|createSchema)(?:__.*)?", path.stem))
 
@@ -42,7 +42,7 @@ def would_run(path: Path) -> bool:
     return condition != "false" and is_script(path)
 
 
-def ordered(files: list[Path]) -> list[Path]:
+def order_scripts(files: list[Path]) -> list[Path]:
     """The migrations in order, with the callbacks at their events."""
     migrations = list(filter(is_migration, files))
     callbacks = sorted((file for file in files if not is_migration(file)), key=_description)
@@ -53,7 +53,7 @@ def ordered(files: list[Path]) -> list[Path]:
             found += [file for file in callbacks if file.stem.partition("__")[0] == event]
         return found
 
-    def applied(group: list[Path]) -> list[Path]:
+    def with_callbacks(group: list[Path]) -> list[Path]:
         found = []
         for migration in group:
             found += [*at("beforeEachMigrate"), migration, *at("afterEachMigrate")]
@@ -61,9 +61,9 @@ def ordered(files: list[Path]) -> list[Path]:
 
     repeatable = sorted((file for file in migrations if _REPEATABLE.fullmatch(file.name)), key=_description)
     run = at("afterConnect", "beforeValidate", "afterValidate", "beforeMigrate")
-    run += applied(_of_all_locations(migrations)) + at("afterVersioned")
+    run += with_callbacks(_of_all_locations(migrations)) + at("afterVersioned")
     if repeatable:
-        run += at("beforeRepeatables") + applied(repeatable)
+        run += at("beforeRepeatables") + with_callbacks(repeatable)
     run += at("afterMigrateApplied", "afterMigrate")
     for file in sorted(set(callbacks).difference(run)):
         warnings.warn(f"{file} is left out, because loading a schema is not its event.", stacklevel=2)
@@ -85,16 +85,16 @@ def _of_all_locations(migrations: list[Path]) -> list[Path]:
             if other.parent != file.parent:
                 clash = f"{other} and {file} have the same version"
     if not clash:
-        return _versioned(migrations)
+        return _order_by_version(migrations)
     advice = "If they are for different databases, name the one that is for Postgres."
     warnings.warn(f"{clash}, so the subfolders run one after the other. {advice}", stacklevel=2)
     found = []
     for files in folders.values():
-        found += _versioned(files)
+        found += _order_by_version(files)
     return found
 
 
-def _versioned(migrations: list[Path]) -> list[Path]:
+def _order_by_version(migrations: list[Path]) -> list[Path]:
     """The latest baseline, and the later versions in order, whichever subfolder they are in."""
     versions: dict[Version, Path] = {}
     baselines: dict[Version, Path] = {}

@@ -55,15 +55,15 @@ def files_to_run(path: Path, is_wanted: Callable[[Path], bool] | None = None) ->
     ``is_wanted``: whether to keep a file that the folder's tool would not run.
     """
     if plans.is_plan(path):
-        return [Migration(script, Tool.SQITCH) for script in plans.deployed(path)]
+        return [Migration(script, Tool.SQITCH) for script in plans.scripts_to_deploy(path)]
     if changelogs.is_changelog(path):
-        return changelogs.included(path)
+        return changelogs.included_files(path)
     if not path.is_dir():
         return [Migration(path, is_named=True)]
     files = sorted(_files_below(path), key=lambda file: _by_numbers(file.relative_to(path)))
     scripts = [file for file in files if file.suffix.lower() == ".sql"]
     if index := _index(path, files):
-        return _listed(index, scripts)
+        return _listed_migrations(index, scripts)
     _check_other_files(files)
     migrations = _without_undo(scripts)
     if not migrations:
@@ -71,7 +71,7 @@ def files_to_run(path: Path, is_wanted: Callable[[Path], bool] | None = None) ->
         raise BadInput(what, "Name a file, or a folder of migrations.")
     tools = {file: _tool_of(file) for file in migrations}
     if any(tools.values()):
-        return _ordered(_without_strays(path, tools, is_wanted))
+        return _order_migrations(_without_strays(path, tools, is_wanted))
     numbered = {file for file in migrations if _NUMBER.match(str(file.relative_to(path)))}
     for file in migrations:
         if numbered and file not in numbered and not (is_wanted and is_wanted(file)):
@@ -105,7 +105,7 @@ def _index(folder: Path, files: list[Path]) -> Path | None:
     return indexes[0] if indexes else None
 
 
-def _listed(index: Path, scripts: list[Path]) -> list[Migration]:
+def _listed_migrations(index: Path, scripts: list[Path]) -> list[Migration]:
     """The migrations that a plan or a changelog lists. Warns of the scripts that it leaves out."""
     listed = files_to_run(index)
     known = {migration.path.resolve() for migration in listed}
@@ -182,10 +182,10 @@ def _would_run(tool: Tool, home: Path, file: Path) -> bool:
     return bool(re.fullmatch(_RUNS[tool], file.relative_to(home).as_posix()))
 
 
-def _ordered(tools: Tools) -> list[Migration]:
+def _order_migrations(tools: Tools) -> list[Migration]:
     """The files in the order of their tool. They come in the order of their numbers, which most tools use."""
     if Tool.FLYWAY in tools.values():
-        tools = {file: Tool.FLYWAY if flyway.has_its_name(file) else None for file in tools}
+        tools = {file: Tool.FLYWAY if flyway.has_flyway_name(file) else None for file in tools}
     known = {file: tool for file, tool in tools.items() if tool}
     names = " or ".join(sorted({tool.value for tool in known.values()}))
     order: list[Migration] = []
@@ -221,7 +221,7 @@ def _tool_of(file: Path) -> Tool | None:
 def _as_applied(migrations: list[Path], tool: Tool) -> list[Path]:
     """The migrations that the tool applies, in its order."""
     if tool is Tool.FLYWAY:
-        return flyway.ordered(migrations)
+        return flyway.order_scripts(migrations)
     if tool is Tool.DRIZZLE:
         folders = dict.fromkeys(file.parent for file in migrations)
         return [folder / name for folder in folders for name in plans.in_journal(folder)]

@@ -40,7 +40,7 @@ def sections(text: str, migration: Migration) -> list[Section]:
     """The changesets of a file. A sqlFile is one changeset, and so is a file without the header. Raises `BadInput`."""
     if is_formatted(text) and not migration.is_sql_file:
         return changesets(text, str(migration.path))
-    body = _delimited(text, "")
+    body = _replace_delimiter(text, "")
     is_expanded = migration.is_sql_file
     return [Section(body, 1, migration.in_transaction, has_placeholders=is_expanded, path_repair=_PUBLIC_FIRST)]
 
@@ -62,7 +62,7 @@ def changesets(text: str, file: str) -> list[Section]:
         line, counted = line + text.count("\n", counted, mark.end()), mark.end()
         attributes = _attributes(mark[1])
         if applies(attributes):
-            body = _delimited(text[mark.end() : end], attributes.get("enddelimiter", ""))
+            body = _replace_delimiter(text[mark.end() : end], attributes.get("enddelimiter", ""))
             in_transaction = attributes.get("runintransaction", "").lower() != "false"
             condition = _condition(body, place(file, line))
             found.append(
@@ -111,7 +111,7 @@ def _with_properties(text: str) -> str:
     return text
 
 
-def _delimited(body: str, delimiter: str) -> str:
+def _replace_delimiter(body: str, delimiter: str) -> str:
     """The changeset with semicolons in place of its endDelimiter, which is written like a regular expression."""
     delimiter = re.sub(r"\\[nrs][*+?]?|\\|^\^", "", delimiter)
     if delimiter in ("", ";"):

@@ -17,7 +17,7 @@ def is_plan(path: Path) -> bool:
     return path.name == PLAN or (path.suffix == ".plan" and path.with_name("deploy").is_dir())
 
 
-def deployed(plan: Path) -> list[Path]:
+def scripts_to_deploy(plan: Path) -> list[Path]:
     """The deploy scripts of a plan of Sqitch, in order. Raises `BadInput`."""
     names = []  # of changes, and of tags, which begin with @
     for line in text_of(plan).removeprefix("\ufeff").splitlines():

@@ -20,7 +20,7 @@ _SEARCH_PATH = re.compile(r"\bsearch_path\b|^set\s+schema\b", re.IGNORECASE)
 _EMPTY_PATH = re.compile(r"search_path'?\s*(?:,|=|to)\s*''", re.IGNORECASE)
 
 
-def inherited(migration: Migration, previous: Migration, statements: Sequence[Statement]) -> list[Statement]:
+def inherited_settings(migration: Migration, previous: Migration, statements: Sequence[Statement]) -> list[Statement]:
     """The settings with which ``migration`` begins, if the previous one has run ``statements``."""
     if migration.tool is not previous.tool or migration.tool in (None, Tool.SQITCH):
         return []

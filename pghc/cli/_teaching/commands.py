@@ -38,11 +38,13 @@ class Assignment:
         self._exchange = exchange_of_hub()
 
     def release(self) -> str:
-        self._demand("generate_assignment", self._name, "--force")
+        self._run_nbgrader_or_raise("generate_assignment", self._name, "--force")
         files = f"The students' files are in {self._course / 'release' / self._name}."
         if not self._exchange.is_dir():
             return f"{files} No hub has run here, so hand them out yourself, or release again after `make hub`."
-        self._demand("release_assignment", self._name, "--force", f"--Exchange.root={self._exchange / 'shared'}")
+        self._run_nbgrader_or_raise(
+            "release_assignment", self._name, "--force", f"--Exchange.root={self._exchange / 'shared'}"
+        )
         return f"{files} On the hub, they can now fetch {self._name}."
 
     def mark(self) -> str:
@@ -67,7 +69,7 @@ class Assignment:
         for student in self._students_in("submitted"):
             if not self._is_marked(student):
                 self.problems.append(f"{student} is not marked, and got no new feedback. Run `make mark` again.")
-        self._demand("generate_feedback", self._name, "--force")
+        self._run_nbgrader_or_raise("generate_feedback", self._name, "--force")
         self._export()
         on_hub = []
         for student in self._students_in("autograded"):
@@ -82,15 +84,17 @@ class Assignment:
     def _collect(self) -> None:
         with tempfile.TemporaryDirectory() as copy:
             self.problems += copy_submissions(self._exchange, self._name, Path(copy))
-            self._demand(
+            self._run_nbgrader_or_raise(
                 "collect", self._name, "--update", f"--Exchange.root={copy}", "--ExchangeCollect.check_owner=0"
             )
         if (self._course / "downloaded" / self._name / "archive").is_dir():
-            self.problems += _logged("ERROR", self._demand("zip_collect", self._name, "--force"))
+            self.problems += _log_messages("ERROR", self._run_nbgrader_or_raise("zip_collect", self._name, "--force"))
 
     def _export(self) -> None:
         # A missing submission may be one that could not be collected, so it gets no row
-        for warning in _logged("WARNING", self._demand("export", "--ExportMarked.zero_if_missing=False")):
+        for warning in _log_messages(
+            "WARNING", self._run_nbgrader_or_raise("export", "--ExportMarked.zero_if_missing=False")
+        ):
             if warning.startswith(f"{self._name}: "):
                 _say(warning)
 
@@ -103,14 +107,16 @@ class Assignment:
         again = ["--force"] if record.exists() else []
         record.parent.mkdir(parents=True, exist_ok=True)
         record.write_text("")
-        done = self._nbgrader("autograde", self._name, f"--student={student}", f"--RunChecks.image={_image()}", *again)
+        done = self._run_nbgrader(
+            "autograde", self._name, f"--student={student}", f"--RunChecks.image={_image()}", *again
+        )
         log = record.parent / f"{student}.log"
         log.write_text(done.stderr)
-        for warning in dict.fromkeys(_logged("WARNING", done.stderr)):
+        for warning in dict.fromkeys(_log_messages("WARNING", done.stderr)):
             if f"'{student}'" in warning:
                 _say(warning)
         if done.returncode:
-            reasons = [error for error in _logged("ERROR", done.stderr) if error.startswith(f"{student} ")]
+            reasons = [error for error in _log_messages("ERROR", done.stderr) if error.startswith(f"{student} ")]
             reason = reasons[0] if reasons else f"{student} is not marked. The submission may be damaged."
             self.problems.append(f"{reason} See {log}")
             return False
@@ -119,7 +125,7 @@ class Assignment:
 
     def _return_to_student(self, student: str) -> bool:
         own = self._exchange / "students" / student
-        done = self._nbgrader("release_feedback", self._name, f"--student={student}", f"--Exchange.root={own}")
+        done = self._run_nbgrader("release_feedback", self._name, f"--student={student}", f"--Exchange.root={own}")
         if done.returncode:
             self.problems.append(f"{student} got no feedback: {done.stderr.strip()}")
         return done.returncode == 0
@@ -147,16 +153,16 @@ class Assignment:
     def _folder(self, step: str, student: str) -> Path:
         return self._course / step / student / self._name
 
-    def _demand(self, *arguments: str) -> str:
+    def _run_nbgrader_or_raise(self, *arguments: str) -> str:
         """Run a command of nbgrader, and return its log. Raises `BadInput` if the command fails."""
-        done = self._nbgrader(*arguments)
+        done = self._run_nbgrader(*arguments)
         if done.returncode:
             raise BadInput(
                 f"nbgrader {arguments[0]} has failed:\n{done.stderr.strip().rstrip('.')}", "Repair that, and try again."
             )
         return done.stderr
 
-    def _nbgrader(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+    def _run_nbgrader(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", "nbgrader", *arguments]
         if setpriv := shutil.which("setpriv"):  # on Linux, it then also ends with a killed parent
             command = [setpriv, "--pdeathsig=INT", *command]
@@ -204,7 +210,7 @@ def _digest(folder: Path) -> str:
     return digest.hexdigest()
 
 
-def _logged(level: str, log: str) -> list[str]:
+def _log_messages(level: str, log: str) -> list[str]:
     return re.findall(rf"^\[\w+ \| {level}\] (.*)", log, re.MULTILINE)
 
 

@@ -21,7 +21,7 @@ class WebsiteExtractor(ExtractorPlugin):  # type: ignore[misc]  # nbgrader has n
 
     def extract(self, archive_path: str, extracted_path: str) -> None:
         super().extract(archive_path, extracted_path)
-        for path, handed_in in _sort(self.parent).recognized.items():
+        for path, handed_in in _sort_extracted_files(self.parent).recognized.items():
             suffix = Path(handed_in.file).suffix
             if suffix == ".ipynb":
                 content = path.read_bytes()
@@ -40,13 +40,13 @@ class WebsiteCollector(FileNameCollectorPlugin):  # type: ignore[misc]  # nbgrad
 
     @cached_property
     def _download(self) -> SortedDownload:
-        download = _sort(self.parent)
+        download = _sort_extracted_files(self.parent)
         for problem in download.problems:
             self.log.error(problem)
         return download
 
 
-def _sort(zip_collect: Any) -> SortedDownload:
+def _sort_extracted_files(zip_collect: Any) -> SortedDownload:
     course = zip_collect.coursedir
     extracted = zip_collect.collect_directory_structure.format(
         downloaded=zip_collect.downloaded_directory,

@@ -23,14 +23,14 @@ def run_checks(submission: NotebookNode, teachers: NotebookNode, folder: Path, s
 
 
 def is_check(cell: NotebookNode) -> bool:
-    return cell.cell_type == "code" and bool(_marks(cell).get("grade")) and not _is_answer(cell)
+    return cell.cell_type == "code" and bool(_nbgrader_metadata_of(cell).get("grade")) and not _is_answer(cell)
 
 
 def _is_answer(cell: NotebookNode) -> bool:
-    return bool(_marks(cell).get("solution"))
+    return bool(_nbgrader_metadata_of(cell).get("solution"))
 
 
-def _marks(cell: NotebookNode) -> dict[str, str]:
+def _nbgrader_metadata_of(cell: NotebookNode) -> dict[str, str]:
     """The cell's metadata for nbgrader."""
     return dict(cell.metadata.get("nbgrader", {}))
 
@@ -47,7 +47,7 @@ class _TeachersLesson:
         model: list[CellStatement] = []
         for cell in notebook.cells:
             if is_check(cell):
-                name = _marks(cell)["grade_id"]
+                name = _nbgrader_metadata_of(cell)["grade_id"]
                 self.solved[name], self.given[name], self.model[name] = list(solved), list(given), model
                 model = []
             if cell.cell_type == "code":
@@ -77,7 +77,7 @@ class _Submission:
         models: set[CellStatement] = set()
         for index, cell in enumerate(self._cells):
             if is_check(cell):
-                name = _marks(cell)["grade_id"]
+                name = _nbgrader_metadata_of(cell)["grade_id"]
                 below = self._helpers_below(index)
                 ending = self._best_ending(name, cell.source, below + statements, models)
                 if ending.kind != "success" and (corrections := self._corrections(name, below)):

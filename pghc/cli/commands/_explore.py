@@ -68,7 +68,7 @@ def explore(
     if once and html:
         raise BadInput("--once gives no verdict, so there is no page for --html", "Use one of them.")
     with _explore.plain_warnings():
-        options = config.checked({"replication": replication, "repeats": repeats})
+        options = config.parse_settings({"replication": replication, "repeats": repeats})
         given = sources.read(files or [SHOP], ordered or (), options).only(only or ())
     exploration = Exploration(given, together, triples, ranges, timeout)
     if not files:

@@ -36,7 +36,7 @@ WRITERS = {
 LADDER = "\b\nWriters:\n" + "\n".join(f"  {name:<10} {what}" for name, what in WRITERS.items())
 
 
-def _aim(context: typer.Context, parameter: typer.CallbackParam, value: Any) -> Any:
+def _remember_cluster_option(context: typer.Context, parameter: typer.CallbackParam, value: Any) -> Any:
     """Remember the option, so that the commands in our messages mean the same cluster."""
     source = context.get_parameter_source(parameter.name or "")
     if source and source.name == "COMMANDLINE":
@@ -50,7 +50,7 @@ Where = Annotated[
         "--backend",
         envvar="PGHC_BACKEND",
         metavar="NAME",
-        callback=_aim,
+        callback=_remember_cluster_option,
         help="Where the servers run. embedded: processes on this machine. kind: Kubernetes in containers. "
         "kubernetes: your own clusters, one per region.",
     ),
@@ -61,7 +61,7 @@ Directory = Annotated[
         "--dir",
         envvar="PGHC_DIR",
         metavar="DIRECTORY",
-        callback=_aim,
+        callback=_remember_cluster_option,
         help="Directory of the cluster. Each directory has its own cluster. Default: one directory per user.",
     ),
 ]

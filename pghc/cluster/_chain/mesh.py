@@ -57,7 +57,7 @@ def reset(views: Sequence[View], position: int, *, timeout: float = 20.0) -> Non
         try:
             enabled = {store: _subscriptions(store, "subenabled") for store in stores}
             try:
-                _stop(stores, position, timeout)
+                _stop_replication(stores, position, timeout)
             except PghcError:
                 for store, subscriptions in enabled.items():  # only subscriptions that were enabled before
                     with suppress(PghcError, psycopg.Error):
@@ -81,14 +81,14 @@ def reset(views: Sequence[View], position: int, *, timeout: float = 20.0) -> Non
             raise ClusterError(what, "`pghc up` begins it there; then try again") from error
 
 
-def _stop(stores: Sequence[Primary], position: int, timeout: float) -> None:
+def _stop_replication(stores: Sequence[Primary], position: int, timeout: float) -> None:
     """Stop replication between the primaries. Raises `ClusterError` if a later chain has begun."""
     deadline = time.monotonic() + timeout
     for store in stores:
         with store.connection("disable subscriptions", writes=True) as connection:
             connection.execute(sql.SQL(_DISABLE).format(position))
         if store.rows("select chain from pghc.cursor", what="read its chain")[0][0] > position:
-            raise _followed(store, position)
+            raise _later_chain_error(store, position)
     for store in stores:
         if all(_end_workers(store) for _ in polls(remaining(deadline))):
             raise ClusterError(f"{store.node}: its replication did not stop within {timeout:g} s")
@@ -108,12 +108,12 @@ def _begin(stores: Sequence[Primary], position: int, timeout: float) -> tuple[di
                 connection.execute(f"set local lock_timeout = {int(500 * timeout)}")
                 row = connection.execute("select pghc.begin(%s)::text", (position,)).fetchone()
             if not (row and row[0]):
-                raise _followed(store, position)
+                raise _later_chain_error(store, position)
             begun[store.region] = row[0]
         except PghcError as error:
             failure = error
             if isinstance(error.__cause__, psycopg.errors.LockNotAvailable):
-                failure = _locks.blocked(store.node, _locks.ask(store.view, store.node, _locks.ON_THE_CHAIN))
+                failure = _locks.blocked_error(store.node, _locks.ask(store.view, store.node, _locks.ON_THE_CHAIN))
     return begun, failure
 
 
@@ -229,7 +229,7 @@ def _end_workers(store: Reader) -> list[TupleRow]:
     return store.rows(query, what="end replication workers")
 
 
-def _followed(store: Reader, position: int) -> ClusterError:
+def _later_chain_error(store: Reader, position: int) -> ClusterError:
     return ClusterError(f"{store.node}: a later chain has begun than that of log position {position}")
 
 

@@ -81,17 +81,17 @@ def wait(name: str, primaries: Mapping[str, Connection], timeout: float) -> Arri
     progressed: dict[Pair, Link] = {}
     before = None
     while True:
-        links = {pair: _read(name, primaries, *pair) for pair in permutations(primaries, 2)}
+        links = {pair: _read_link(name, primaries, *pair) for pair in permutations(primaries, 2)}
         for pair, link in links.items():
             if pair not in progressed or link.confirmed > progressed[pair].confirmed:
                 progressed[pair] = link
-        held, stopped, waiting, under_way = _by_state(links, ends, progressed)
+        held, stopped, waiting, under_way = _group_by_state(links, ends, progressed)
         if not under_way and (not waiting or waiting == before):  # twice, as a trigger may be about to wake up
             fatal = {}
             for source, target in stopped:
                 counted = conflicts(primaries[target], source)
                 fatal[source, target] = tuple(sorted(FATAL.intersection(counted)))
-            return Arrival(tuple(held), fatal, tuple(waiting), unseen=_unseen(primaries))
+            return Arrival(tuple(held), fatal, tuple(waiting), unseen=_unreplicated_objects(primaries))
         before = None if under_way else waiting
         if under_way and time.monotonic() > deadline:
             late = ", ".join(f"{source} -> {target}" for source, target in under_way)
@@ -108,7 +108,7 @@ class _States(NamedTuple):
     under_way: list[Pair]
 
 
-def _by_state(links: Mapping[Pair, Link], ends: Mapping[str, int], progressed: Mapping[Pair, Link]) -> _States:
+def _group_by_state(links: Mapping[Pair, Link], ends: Mapping[str, int], progressed: Mapping[Pair, Link]) -> _States:
     """Sort the links that are held or lag into held, stopped, waiting and under way.
 
     ``ends``: the end of each primary's write-ahead log. ``progressed``: each link when it last made progress.
@@ -140,7 +140,7 @@ def conflicts(target: Connection, source: str) -> dict[str, int]:
     return dict(target.execute(query.encode(), [subscription(source)]).fetchall())
 
 
-def _unseen(primaries: Mapping[str, Connection]) -> tuple[str, ...]:
+def _unreplicated_objects(primaries: Mapping[str, Connection]) -> tuple[str, ...]:
     """The objects and open transactions that no link carries, each with its regions."""
     regions: dict[str, list[str]] = {}
     for region, connection in primaries.items():
@@ -149,7 +149,7 @@ def _unseen(primaries: Mapping[str, Connection]) -> tuple[str, ...]:
     return tuple(f"{what} in {', '.join(names)}" for what, names in sorted(regions.items()))
 
 
-def _read(name: str, primaries: Mapping[str, Connection], source: str, target: str) -> Link:
+def _read_link(name: str, primaries: Mapping[str, Connection], source: str, target: str) -> Link:
     confirmed = value(
         primaries[source],
         "select confirmed_flush_lsn - '0/0' from pg_replication_slots where slot_name = %s and wal_status <> 'lost'",

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pghc._sql.loader import PsqlSession
 from pghc.errors import BadInput
 
-__all__ = ["DIGEST", "NAME", "USERS_RELATIONS", "TableDigest", "copy", "differing", "tables"]
+__all__ = ["DIGEST", "NAME", "USERS_RELATIONS", "TableDigest", "copy", "differing_tables", "tables"]
 
 #: The schema pghc has the times of `trace`, which differ on purpose.
 USERS_RELATIONS = """pg_class c join pg_namespace n on n.oid = relnamespace
@@ -42,7 +42,7 @@ def tables(session: PsqlSession, condition: str = "true") -> dict[str, TableDige
     return {name: TableDigest(oids[name], digest) for name, digest in zip(names, digests, strict=True)}
 
 
-def differing(primaries: Sequence[Mapping[str, TableDigest]]) -> list[str]:
+def differing_tables(primaries: Sequence[Mapping[str, TableDigest]]) -> list[str]:
     """The tables that all primaries have, with different rows."""
     names = []
     for name in primaries[0]:

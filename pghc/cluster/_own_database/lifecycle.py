@@ -131,7 +131,7 @@ def change(views: Sequence[View], name: str, statements: scripts.Source | script
     schemas.change(views, name, scripts.read(statements), psql)
     links: list[tuple[View, str]] = []
     for view in views:
-        links += [(view, source) for source in _others(view)]
+        links += [(view, source) for source in _other_regions(view)]
     try:
         _in_parallel(refresh, links)
     except ClusterError as error:
@@ -170,7 +170,7 @@ def detach_all(views: Sequence[View], region: str) -> None:
     primary, its subscriptions would even take that region's rows.
     """
     with suppress(ClusterError):  # a fail-over must not fail because of them
-        for name in _names(next(view for view in views if view.region == region)):
+        for name in _database_names(next(view for view in views if view.region == region)):
             for step in (_unsubscribe, _drop_slots):
                 for view in views:
                     with suppress(ClusterError):
@@ -206,16 +206,16 @@ def stop(connection: Connection, name: str) -> None:
 
 def _create_in_turn(views: Sequence[View], name: str) -> None:
     """Create the empty database once there is room: its subscriptions must not compete with the lab's for workers."""
-    most = int(postgres_settings.POSTGRES["max_logical_replication_workers"]) // len(_others(views[0])) - 1
+    most = int(postgres_settings.POSTGRES["max_logical_replication_workers"]) // len(_other_regions(views[0])) - 1
     before: set[str] = set()
     deadline = 0.0
     while True:
-        everywhere = set().union(*_in_parallel(_names, views))
+        everywhere = set().union(*_in_parallel(_database_names, views))
         for leftover in filter(_is_leftover, everywhere):
             drop(views, leftover)
         with connected(views[0], views[0].primary()) as turn:
             turn.execute("select pg_advisory_lock(hashtextextended('pghc_own', 0))")
-            if len(present := set(_names_on(turn))) < most:
+            if len(present := set(_database_names_on(turn))) < most:
                 _in_parallel(lambda view: _create_empty(view, name), views)
                 return
         if present <= _in_use or (present == before and time.monotonic() > deadline):
@@ -235,7 +235,7 @@ def _replicate(views: Sequence[View], name: str) -> None:
     with ExitStack() as stack:
         primaries = _in_parallel(lambda view: (view, stack.enter_context(opened(view, name))), views)
         connections = [connection for _, connection in primaries]
-        tables = schemas.common(_in_parallel(_install, connections))
+        tables = schemas.common_tables(_in_parallel(_install_chain, connections))
         _in_parallel(lambda primary: _publish(*primary, name, tables), primaries)
         _in_parallel(lambda primary: _subscribe(*primary, name), primaries)
         _in_parallel(lambda primary: _wait_for_readers(*primary, name), primaries)
@@ -244,12 +244,12 @@ def _replicate(views: Sequence[View], name: str) -> None:
 # One primary
 
 
-def _names(view: View) -> list[str]:
+def _database_names(view: View) -> list[str]:
     with connected(view, view.primary()) as connection:
-        return _names_on(connection)
+        return _database_names_on(connection)
 
 
-def _names_on(connection: Connection) -> list[str]:
+def _database_names_on(connection: Connection) -> list[str]:
     return [name for (name,) in connection.execute("select datname from pg_database") if NAME.fullmatch(name)]
 
 
@@ -261,7 +261,7 @@ def _create_empty(view: View, name: str) -> None:
         connection.execute(order.encode())
 
 
-def _install(connection: Connection) -> list[str]:
+def _install_chain(connection: Connection) -> list[str]:
     """Add the chain of `pghc.core`, unless the schema has a table of that name. Returns the tables to publish."""
     connection.execute(f"set role {settings.APPLICATION}; create schema if not exists public".encode())
     if value(connection, "select to_regclass('public.chain') is null"):
@@ -279,8 +279,10 @@ def _publish(view: View, connection: Connection, name: str, tables: Sequence[str
 
     Slots come after the schema, so that rows which the schema inserts on every primary are not replicated.
     """
-    connection.execute(f"create publication {schemas.PUBLICATION}; {schemas.publishing('add', tables)}".encode())
-    first, *others = (slot(name, other) for other in _others(view))
+    connection.execute(
+        f"create publication {schemas.PUBLICATION}; {schemas.alter_publication_sql('add', tables)}".encode()
+    )
+    first, *others = (slot(name, other) for other in _other_regions(view))
     # This waits for every open transaction of the server that has written, also in other databases
     connection.execute("select pg_create_logical_replication_slot(%s, 'pgoutput')", [first])
     for other in others:
@@ -296,7 +298,7 @@ def _subscribe(view: View, connection: Connection, name: str) -> None:
     primary publishes the same tables, so each subscription asks it, and then turns to the real source.
     """
     itself = f"host=127.0.0.1 port={value(connection, 'show port')}"
-    for other in _others(view):
+    for other in _other_regions(view):
         source = f"service={view.topology.region(other).primary} dbname={name}"
         statement = f"""create subscription {subscription(other)} connection '{source} {itself}'
             publication {schemas.PUBLICATION}
@@ -313,7 +315,7 @@ def _wait_for_readers(view: View, connection: Connection, name: str) -> None:
     idle = "select array(select slot_name::text from pg_replication_slots where database = %s and not active)"
     while slots := value(connection, idle, name):
         if time.monotonic() > deadline:
-            late = ", ".join(other for other in _others(view) if slot(name, other) in slots)
+            late = ", ".join(other for other in _other_regions(view) if slot(name, other) in slots)
             what = f"{late} did not connect to {view.primary()} within {LINK_SECONDS:g} s, so no database was created"
             raise ClusterError(what, "End the fault (see `pghc status`), and try again.", node=view.primary())
         time.sleep(0.02)  # a slot sends no notification
@@ -321,14 +323,14 @@ def _wait_for_readers(view: View, connection: Connection, name: str) -> None:
 
 def _end_all_work(view: View, name: str) -> None:
     """End what would keep the database from being dropped."""
-    if name in _names(view):
+    if name in _database_names(view):
         with opened(view, name) as connection:
             prepared_transactions.roll_back(connection)
             _unsubscribe_on(connection)
 
 
 def _unsubscribe(view: View, name: str) -> None:
-    if name in _names(view):
+    if name in _database_names(view):
         with opened(view, name) as connection:
             _unsubscribe_on(connection)
 
@@ -410,7 +412,7 @@ def _machine() -> str:
     return f"{zlib.crc32(socket.gethostname().encode()):08x}"
 
 
-def _others(view: View) -> list[str]:
+def _other_regions(view: View) -> list[str]:
     return [name for name in view.topology.names if name != view.region]
 
 

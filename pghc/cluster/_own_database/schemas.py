@@ -19,7 +19,7 @@ from pghc.cluster.connections import connected, open_transactions, until_none, v
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.topology import View
 
-__all__ = ["PUBLICATION", "PUBLISHABLE", "change", "common", "load", "publishing"]
+__all__ = ["PUBLICATION", "PUBLISHABLE", "alter_publication_sql", "change", "common_tables", "load"]
 
 T = TypeVar("T")
 
@@ -44,12 +44,12 @@ _WRITTEN = """c.oid in (select relation from pg_locks where pid = pg_backend_pid
                         and mode in ('RowExclusiveLock', 'AccessExclusiveLock'))"""
 
 
-def common(primaries: Sequence[Sequence[str]]) -> list[str]:
+def common_tables(primaries: Sequence[Sequence[str]]) -> list[str]:
     """The tables that every primary has."""
     return sorted(set(primaries[0]).intersection(*primaries))
 
 
-def publishing(verb: str, tables: Sequence[str]) -> str:
+def alter_publication_sql(verb: str, tables: Sequence[str]) -> str:
     """The SQL that adds tables to the publication, or drops them from it."""
     listed = ", ".join(f"only {name}" for name in tables)
     return f"alter publication {PUBLICATION} {verb} table {listed};" if tables else ""
@@ -73,8 +73,8 @@ def load(views: Sequence[View], name: str, script: Script, psql: str) -> None:
 
     if not script:
         return
-    with _outcome(views, "no database was created"), _sessions(views, name, psql) as sessions:
-        if uneven := equal_rows.differing(_on_all(run, sessions)):
+    with _reporting_outcome(views, "no database was created"), _sessions(views, name, psql) as sessions:
+        if uneven := equal_rows.differing_tables(_on_all(run, sessions)):
             equal_rows.copy(sessions, uneven)
             _on_all(_refresh_views, sessions)
 
@@ -85,16 +85,16 @@ def change(views: Sequence[View], name: str, script: Script, psql: str) -> None:
     The tables leave the publication during that transaction. So each primary changes its own rows, and sends none.
     """
     with ExitStack() as stack:
-        with _outcome(views, "nothing was changed"):
+        with _reporting_outcome(views, "nothing was changed"):
             sessions = stack.enter_context(_sessions(views, name, psql))
             before = _on_all(_begin, sessions)
             after = _on_all(lambda session: _migrate(session, script), sessions)
             _check_purpose(script, sessions)
-            uneven = equal_rows.differing(after)
+            uneven = equal_rows.differing_tables(after)
             unequal = [table for table in uneven if not _was_equal(table, before, after)]
             equal_rows.copy(sessions, [table for table in uneven if table not in unequal])
-            tables = common(_on_all(lambda session: session.value(PUBLISHABLE), sessions))
-            ids = _on_all(lambda session: _finish(session, tables), sessions)
+            tables = common_tables(_on_all(lambda session: session.value(PUBLISHABLE), sessions))
+            ids = _on_all(lambda session: _finish_before_commit(session, tables), sessions)
         _commit(views, sessions, ids)
     if unequal:
         message = "The regions have different rows in %s, which differed or were being written before the change."
@@ -103,7 +103,7 @@ def change(views: Sequence[View], name: str, script: Script, psql: str) -> None:
 
 def _begin(session: PsqlSession) -> dict[int, str | None]:
     """Begin the transaction. Returns the digest of each table by its oid, or None if another client writes it."""
-    session.execute(_BEGIN + publishing("drop", session.value(_PUBLISHED)) + _LOCK)
+    session.execute(_BEGIN + alter_publication_sql("drop", session.value(_PUBLISHED)) + _LOCK)
     oids = session.value(f"select array(select c.oid::bigint from {USERS_RELATIONS})")
     return dict.fromkeys(oids) | dict(equal_rows.tables(session, _LOCKED).values())
 
@@ -134,9 +134,9 @@ def _was_equal(
     return len(digests) == 1 and None not in digests
 
 
-def _finish(session: PsqlSession, tables: Sequence[str]) -> str:
+def _finish_before_commit(session: PsqlSession, tables: Sequence[str]) -> str:
     """Publish the tables again, and do all else that can fail before the commit. Returns the transaction's id."""
-    session.execute(publishing("add", tables) + "close pghc_guard;")
+    session.execute(alter_publication_sql("add", tables) + "close pghc_guard;")
     return str(session.value("select pg_current_xact_id()::text"))
 
 
@@ -203,7 +203,7 @@ def _on_all(do: Callable[[PsqlSession], T], sessions: Sequence[PsqlSession]) -> 
 
 
 @contextmanager
-def _outcome(views: Sequence[View], outcome: str) -> Iterator[None]:
+def _reporting_outcome(views: Sequence[View], outcome: str) -> Iterator[None]:
     """Add to an error of the block what became of the database, and the transaction that was in the way."""
     try:
         yield

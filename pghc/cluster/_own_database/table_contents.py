@@ -47,7 +47,7 @@ def rows(connection: Connection) -> list[tuple[tuple[str, str], dict[str, Any]]]
 
 def other_differences(primaries: Iterable[Connection]) -> tuple[str, ...]:
     """The names of the objects that differ, apart from the rows of tables."""
-    states = [_others(connection) for connection in primaries]
+    states = [_other_objects(connection) for connection in primaries]
     different = []
     for name in sorted(set().union(*states)):
         versions = {state.get(name, "absent") for state in states}
@@ -56,7 +56,7 @@ def other_differences(primaries: Iterable[Connection]) -> tuple[str, ...]:
     return tuple(different)
 
 
-def _others(connection: Connection) -> dict[str, str | None]:
+def _other_objects(connection: Connection) -> dict[str, str | None]:
     """The state of table definitions, sequences, large objects and materialized views, as comparable texts."""
     state = dict(connection.execute(_OTHERS.encode()).fetchall())
     for (view,) in connection.execute(_VIEWS.encode()).fetchall():

@@ -59,8 +59,8 @@ def settle_with(servers: Servers, regions: Sequence[str], client: Client, say: S
     views = {name: servers.view(name) for name in servers.topology.names}
     sides = {name: Side(view, terms.current(client, view, name)) for name, view in views.items()}
     pairs = [(sides[one], sides[other]) for one, other in servers.topology.pairs if {one, other} & {*regions}]
-    with _alone(views[regions[0]]), ThreadPoolExecutor(2 * len(pairs)) as pool:
-        list(pool.map(lambda region: _install(servers, sides[region]), regions))
+    with _holding_mesh_lock(views[regions[0]]), ThreadPoolExecutor(2 * len(pairs)) as pool:
+        list(pool.map(lambda region: _install_primary(servers, sides[region]), regions))
         now = [servers.view(name) for name in views]  # with the primaries that have just been installed
         joined = [pool.submit(attempt, join, pair, say) for pair in pairs]
         inserted = [pool.submit(attempt, insert_missing, (view,), say) for view in now]
@@ -72,7 +72,7 @@ def settle_with(servers: Servers, regions: Sequence[str], client: Client, say: S
         attempt(_begin_newest, (now,), say)
 
 
-def _install(servers: Servers, side: Side) -> None:
+def _install_primary(servers: Servers, side: Side) -> None:
     """Make the node that the region's term names its primary, and let the replicas read from it."""
     postgres = servers.topology.region(side.region).databases
     node = side.term.node
@@ -225,13 +225,13 @@ def insert_missing(view: View) -> None:
 
 def begin(views: Sequence[View]) -> None:
     """Begin the newest chain in the regions that lack it. Takes no lock if all regions have it."""
-    if _unbegun(views) is not None:
-        with _alone(views[0]):
+    if _chain_to_begin(views) is not None:
+        with _holding_mesh_lock(views[0]):
             _begin_newest(views)
 
 
 @contextmanager
-def _alone(view: View) -> Iterator[None]:
+def _holding_mesh_lock(view: View) -> Iterator[None]:
     """Hold the lock of whoever changes subscriptions: joining would disturb the beginning of a chain."""
     with Mutex(view, "begin") as mutex, mutex.hold(PATIENCE_SECONDS + ANSWER_SECONDS):
         yield
@@ -242,13 +242,13 @@ def _begin_newest(views: Sequence[View]) -> None:
 
     A region lacks the chain if its beginning was interrupted, or if a promoted replica had not received it.
     """
-    if (position := _unbegun(views)) is not None:
+    if (position := _chain_to_begin(views)) is not None:
         reset(views, position)
         for view in views:
             insert_missing(view)
 
 
-def _unbegun(views: Sequence[View]) -> int | None:
+def _chain_to_begin(views: Sequence[View]) -> int | None:
     """The position of the newest chain if a region has not begun it or replication is disabled; else None."""
     cursors, disabled = [], 0
     for view in views:

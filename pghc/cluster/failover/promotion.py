@@ -36,7 +36,7 @@ def promote(servers: Servers, region: str, to: str | None = None, say: Say = lam
         raise BadInput(f"{to} is no database of {region}", f"They are {', '.join(here.databases)}.")
     with zookeeper(view) as client:
         term = terms.current(client, view, region)
-        interrupted = term.node != view.primary() and _standings(view, [term.node])  # still a replica
+        interrupted = term.node != view.primary() and _replica_positions(view, [term.node])  # still a replica
         if term.node == to or (to is None and interrupted):
             _settle_begun(servers, region, term.node, client, say)
             return term.node
@@ -100,7 +100,7 @@ def _succeed(view: View, names: Sequence[str], term: Term, client: Client) -> st
 
 def _farthest(view: View, names: Sequence[str], term: Term) -> tuple[str, int]:
     """The name and log position of the replica with the most log. Raises `ClusterError` if no replica answers."""
-    standings = _standings(view, names)
+    standings = _replica_positions(view, names)
     if not standings:
         raise ClusterError(
             f"{view.region}: no replica answers that could replace {term.node}",
@@ -111,7 +111,7 @@ def _farthest(view: View, names: Sequence[str], term: Term) -> tuple[str, int]:
     return node, standings[node][-1]
 
 
-def _standings(view: View, names: Sequence[str]) -> dict[str, tuple[int, str, int, int]]:
+def _replica_positions(view: View, names: Sequence[str]) -> dict[str, tuple[int, str, int, int]]:
     """How far each answering replica is after replay: term, timeline, bytes of write-ahead log, log position.
 
     The term is compared first, because a replica of a deposed primary may have more bytes than one of its successor.

@@ -88,7 +88,7 @@ class Access:
     def facts(self, seconds: float = ANSWER) -> Known:
         """The cluster's topology, passwords and ports, which are read only once. Raises `NotRunning`."""
         if self._known is None:
-            self._known = self._learn(seconds)
+            self._known = self._read_facts(seconds)
         return self._known
 
     def forget(self) -> None:
@@ -96,7 +96,7 @@ class Access:
         self._known, self._states = None, (-FRESH, {})
         self._kept_until = 0.0
 
-    def _learn(self, seconds: float) -> Known:
+    def _read_facts(self, seconds: float) -> Known:
         with ThreadPoolExecutor(1) as pool:  # both at once: `status` has no time for one after the other
             asked = pool.submit(self.get, "configmaps,secrets", seconds)
             try:
@@ -109,8 +109,8 @@ class Access:
         for line in mapped.splitlines():  # 30000/tcp -> 127.0.0.1:41234
             if found := re.fullmatch(r"(\d+)/tcp -> 127\.0\.0\.1:(\d+)", line.strip()):
                 ports[int(found[1])] = int(found[2])
-        maps = [each["data"] for each in objects if _is(each, "ConfigMap", "topology")]
-        secrets = [each["data"] for each in objects if _is(each, "Secret", "pghc")]
+        maps = [each["data"] for each in objects if _has_kind_and_name(each, "ConfigMap", "topology")]
+        secrets = [each["data"] for each in objects if _has_kind_and_name(each, "Secret", "pghc")]
         if not ports or not maps or not secrets:
             raise NotRunning(
                 f"the kind cluster {self.cluster} is not complete", "`pghc up --backend kind` completes it."
@@ -335,12 +335,14 @@ class Known:
 # Reading Kubernetes' objects
 
 
-def _is(found: Json, kind: str, name: str) -> bool:
+def _has_kind_and_name(found: Json, kind: str, name: str) -> bool:
     return bool(found["kind"] == kind and found["metadata"]["name"] == name)
 
 
 def _states_in(objects: Iterable[Json]) -> dict[str, dict[str, str]]:
-    return {each["metadata"]["namespace"]: each["data"] for each in objects if _is(each, "ConfigMap", STATE)}
+    return {
+        each["metadata"]["namespace"]: each["data"] for each in objects if _has_kind_and_name(each, "ConfigMap", STATE)
+    }
 
 
 def is_pod_of(name: str, server: Node) -> bool:

@@ -39,7 +39,7 @@ def cause(objects: Sequence[Json], region: str, name: str, cordoned: str = "") -
     found = pod_of(objects, region, name)
     if any(each["kind"] == "Namespace" and _name(each) == region and _is_deleted(each) for each in objects):
         return Cause("its namespace is being deleted")
-    if (not found or _is_deleted(found)) and (why := _unwanted(objects, region, name)):
+    if (not found or _is_deleted(found)) and (why := _why_not_recreated(objects, region, name)):
         return Cause(why)
     if cordoned and (not found or _is_deleted(found) or "nodeName" not in found.get("spec", {})):
         return Cause(f"its machine {cordoned} is cordoned")
@@ -53,7 +53,7 @@ def cause(objects: Sequence[Json], region: str, name: str, cordoned: str = "") -
     return Cause(f"Kubernetes is starting it{f' ({why})' if why else ''}", passes=True)
 
 
-def _unwanted(objects: Sequence[Json], region: str, name: str) -> str:
+def _why_not_recreated(objects: Sequence[Json], region: str, name: str) -> str:
     """Why Kubernetes will not create this pod again; empty if it will."""
     owner, _, ordinal = name.partition("-")
     kind = "StatefulSet" if ordinal else "Deployment"

@@ -103,7 +103,7 @@ class Clusters:
         known = self._look()
         with self._opening.setdefault(region, threading.Lock()):
             if region not in self._forwards:
-                self._forwards[region] = Forward(self._kubectl(region), known.topology)
+                self._forwards[region] = Forward(self._kubectl_options(region), known.topology)
         return View(region, known.topology, self._forwards[region].addresses, credentials(known.secret), primaries)
 
     def _primaries(self) -> dict[str, str]:
@@ -113,7 +113,7 @@ class Clusters:
 
     def _primary(self, region: str) -> str:
         try:
-            return _run(*self._kubectl(region), "get", "configmap", STATE, "-o", "jsonpath={.data.primary}")
+            return _run(*self._kubectl_options(region), "get", "configmap", STATE, "-o", "jsonpath={.data.primary}")
         except ClusterError:  # its cluster is away
             return self.topology.region(region).primary
 
@@ -135,7 +135,7 @@ class Clusters:
             self._known = Known(topology, namespace.removesuffix(current), passwords)
         return self._known
 
-    def _kubectl(self, region: str) -> list[str]:
+    def _kubectl_options(self, region: str) -> list[str]:
         return ["--context", region, "-n", self._look().prefix + region]
 
 

@@ -143,7 +143,7 @@ class Kind(Replacing):
         before = reading.running(self.access.pod(server))
         # -1: every process of this user but the one that asks and the pod's own first one
         self.access.in_pod(server, f"touch {HELD}; kill -KILL -1", ends=True)
-        _until(lambda: reading.running(self.access.pod(server)) != before, f"{node} does not end", node)
+        _wait_until(lambda: reading.running(self.access.pod(server)) != before, f"{node} does not end", node)
 
     def _lacks(self) -> dict[str, str]:
         return self.access.lacks()
@@ -165,18 +165,18 @@ class Kind(Replacing):
             return probe(server, view, status.GLANCE)[0]
 
         name = "deploy/api" if server.role == "api" else pod(server)
-        _until(back, f"{node} does not answer", node, f"kubectl logs -n {server.region} {name} says why")
+        _wait_until(back, f"{node} does not answer", node, f"kubectl logs -n {server.region} {name} says why")
 
     def pause(self, node: str) -> None:
         """Stop the server's processes; connections stay open. After a minute its liveness probe restarts it."""
         server = self.topology.node(node)
         self.access.in_pod(server, "kill -STOP -1")
-        self._mark(server, paused=True)
+        self._mark_paused(server, paused=True)
 
     def _resume(self, node: str) -> None:
         server = self.topology.node(node)
         self.access.in_pod(server, "kill -CONT -1")
-        self._mark(server, paused=False)
+        self._mark_paused(server, paused=False)
 
     # CanReplace, and what `pghc.cluster.failover` needs for it
 
@@ -195,7 +195,7 @@ class Kind(Replacing):
             was_paused = reading.state(self.access.pod(server)) == "paused"
             self.access.in_pod(server, "server.sh lose")
             if was_paused:
-                self._mark(server, paused=False)
+                self._mark_paused(server, paused=False)
             return
         self.kill(server.name)
         if server.role == "zookeeper":
@@ -237,27 +237,27 @@ class Kind(Replacing):
 
     def copy(self, node: str, source: str, *, primary: bool = False) -> None:
         first = self.topology.region(source).primary
-        self._order(node, f"copy {first} {'primary' if primary else 'replica'}")
+        self._restart_with_order(node, f"copy {first} {'primary' if primary else 'replica'}")
 
     def restart(self, node: str) -> None:
         server = self.topology.node(node)
         if losses.is_database(server):
-            self._order(node, "again")
+            self._restart_with_order(node, "again")
             return
         if server.role == "zookeeper":  # one whose volume was emptied may run on, out of its memory
             self.delete_pod(node)
         self._start(node)
 
-    def _order(self, node: str, order: str) -> None:
+    def _restart_with_order(self, node: str, order: str) -> None:
         """Tell a server what to do before it starts again. Returns when it has started and is accessible."""
         server = self.topology.node(node)
         found = self.access.pod(server)
         if not reading.running(found):
             self._release(server)
-            _until(lambda: bool(reading.running(self.access.pod(server))), f"{node}: its pod does not run", node)
+            _wait_until(lambda: bool(reading.running(self.access.pod(server))), f"{node}: its pod does not run", node)
         self.access.in_pod(server, f"server.sh order {order}", seconds=RECOVERY)
         if reading.state(found) == "paused":
-            self._mark(server, paused=False)
+            self._mark_paused(server, paused=False)
         self._start(node)
 
     def _patch(self, kind: str, name: str, region: str, change: reading.Json) -> None:
@@ -352,7 +352,7 @@ class Kind(Replacing):
             with suppress(ClusterError):
                 self.access.gateway(region, "DELETE", "/links")
 
-    def _mark(self, server: Node, *, paused: bool) -> None:
+    def _mark_paused(self, server: Node, *, paused: bool) -> None:
         name = self.access.pod(server)["metadata"]["name"]
         change = f"{PAUSED}=true" if paused else f"{PAUSED}-"
         self.kubectl("annotate", "pod", name, "-n", server.region, "--overwrite", change)
@@ -364,7 +364,7 @@ def _serves(server: Node, pods: list[reading.Json]) -> bool:
     return found is not None and reading.is_ready(found) and reading.state(found) == "running"
 
 
-def _until(condition: Callable[[], bool], what: str, node: str, remedy: str = "") -> None:
+def _wait_until(condition: Callable[[], bool], what: str, node: str, remedy: str = "") -> None:
     if not any(condition() for _ in polls(RECOVERY, 0.3)):
         raise ClusterError(f"{what} within {RECOVERY:g} s", remedy, node=node)
 

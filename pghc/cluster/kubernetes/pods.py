@@ -93,10 +93,10 @@ async def setup() -> None:
         made = await bootstrap.make(connection, settings.slots(here.topology, here.region))
         say(f"slots for replicas and other regions: {made} made")
         subscriptions = settings.subscriptions(here.topology, here.region)
-        made = await _until(deadline, lambda: bootstrap.make(connection, subscriptions))
+        made = await _retry_until(deadline, lambda: bootstrap.make(connection, subscriptions))
         say(f"subscriptions: {made} made")
         readers = region.replicas + len(here.topology.names) - 1
-        await _until(deadline, lambda: _expect_streams(connection, readers))
+        await _retry_until(deadline, lambda: _expect_streams(connection, readers))
     say(f"{here.region} is part of the mesh: {readers} readers follow {region.primary}")
 
 
@@ -109,7 +109,7 @@ async def _is_of_a_later_term(connection: bootstrap.Connection) -> bool:
 
 
 async def _connect(conninfo: dict[str, str | int], deadline: float) -> bootstrap.Connection:
-    return await _until(deadline, lambda: open_postgres_async(conninfo))
+    return await _retry_until(deadline, lambda: open_postgres_async(conninfo))
 
 
 async def _expect_streams(connection: bootstrap.Connection, expected: int) -> None:
@@ -117,7 +117,7 @@ async def _expect_streams(connection: bootstrap.Connection, expected: int) -> No
         raise ClusterError(f"{streams} of {expected} readers of the log are connected")
 
 
-async def _until(deadline: float, attempt: Callable[[], Awaitable[T]]) -> T:
+async def _retry_until(deadline: float, attempt: Callable[[], Awaitable[T]]) -> T:
     """Try again until ``attempt`` succeeds, and return its result. Raises `ClusterError` at the deadline."""
     said = ""
     while True:
@@ -172,7 +172,7 @@ def control(wan: Wan, token: str) -> Callable[..., Awaitable[None]]:
             case "DELETE", ["links"]:
                 wan.heal_links()
             case "PATCH", ["links", source, target]:
-                change = _change(body)
+                change = _parse_link_change(body)
                 wan.set_link(source, target, **change)
                 say(f"the link {source} → {target} is set to {json.dumps(change)}")
             case _:
@@ -198,7 +198,7 @@ def control(wan: Wan, token: str) -> Callable[..., Awaitable[None]]:
     return application
 
 
-def _change(body: bytes) -> dict[str, Any]:
+def _parse_link_change(body: bytes) -> dict[str, Any]:
     try:
         change = json.loads(body)
     except ValueError as error:

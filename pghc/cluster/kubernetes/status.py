@@ -40,7 +40,7 @@ def look(access: Access, patience: float = 1.0) -> Status:
         return Status("kind", access.cluster, False, stopped, [])
     with ThreadPoolExecutor(32) as pool:
         try:
-            return _look(access, machines, pool, lambda: min(glance, max(end - time.monotonic(), 0.1)))
+            return _collect_status(access, machines, pool, lambda: min(glance, max(end - time.monotonic(), 0.1)))
         except NotRunning as error:  # the topology is unknown, and a wrong guess would report a machine as lost
             regions = sum("-worker" in name.removeprefix(access.cluster) for name in machines)
             return _unreachable(access, *_without_kubernetes(access, error, regions, machines))
@@ -53,7 +53,7 @@ def _without_kubernetes(
     control_plane, remedy = machine_names(access.cluster, 0)[0], _remedy(access, regions, machines)
     if machines.get(control_plane) != "running":
         return error.what, f"{remedy} {THROUGH}"
-    if isinstance(error.__cause__, ClusterError) and not _at_work(access):
+    if isinstance(error.__cause__, ClusterError) and not _is_script_running(access):
         said = error.__cause__.what.rstrip(".")
         wait = "After a restart of the control plane, ask again in half a minute."
         return "Kubernetes does not answer", f"{said[:1].upper()}{said[1:]}. {wait} Otherwise {remedy}"
@@ -65,7 +65,9 @@ def _unreachable(access: Access, why: str, remedy: str) -> Status:
     return Status("kind", access.cluster, True, nodes, [], remedy=remedy)
 
 
-def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor, left: Callable[[], float]) -> Status:
+def _collect_status(
+    access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor, left: Callable[[], float]
+) -> Status:
     """Build the status from the answers of Kubernetes, the machines, the gateways and the servers.
 
     ``left``: seconds for a question that is asked now. Raises `NotRunning` when Kubernetes does not answer.
@@ -137,7 +139,7 @@ def _look(access: Access, machines: Mapping[str, str], pool: ThreadPoolExecutor,
     silent = {each.name for each in servers if not each.accessible} | gateways.keys()
     if remedies:
         remedy = losses.summary(remedies.values())
-    elif silent and silent - _cut_off(servers, gateways) <= starting and not _at_work(access):
+    elif silent and silent - _cut_off(servers, gateways) <= starting and not _is_script_running(access):
         remedy = "Kubernetes restarts them by itself: ask again in some seconds."
     else:
         remedy = _remedy(access, len(topology.regions), machines, cordoned)
@@ -188,7 +190,7 @@ def _links(access: Access, region: str, seconds: float) -> list[LinkStatus]:
 def _remedy(access: Access, regions: int, machines: Mapping[str, str], cordoned: Collection[str] = ()) -> str:
     gone = [name for name in machine_names(access.cluster, regions) if name not in machines]
     paused = [name for name, state in machines.items() if state == "paused"]
-    if _at_work(access):
+    if _is_script_running(access):
         return "`cluster/up.sh` is at work on this cluster: ask again in a minute."
     if gone:
         return f"{', '.join(gone)} is lost with its data: `cluster/down.sh`, then {UP}."
@@ -199,7 +201,7 @@ def _remedy(access: Access, regions: int, machines: Mapping[str, str], cordoned:
     return f"{UP} starts again what is missing."
 
 
-def _at_work(access: Access) -> bool:
+def _is_script_running(access: Access) -> bool:
     """Whether a script of ``cluster/`` is changing the cluster now."""
     with suppress(OSError, ValueError):
         os.kill(int((access.files / "owner").read_text()), 0)

@@ -63,12 +63,12 @@ class Creation:
 
     async def make_slots(self) -> None:
         topology = self._cluster.topology
-        await together(self._on_primary(region, settings.slots(topology, region)) for region in topology.names)
+        await together(self._execute_on_primary(region, settings.slots(topology, region)) for region in topology.names)
 
     async def make_mesh(self) -> None:
         topology = self._cluster.topology
         await together(
-            self._on_primary(region, [statement])
+            self._execute_on_primary(region, [statement])
             for region in topology.names
             for statement in settings.subscriptions(topology, region)
         )
@@ -113,7 +113,7 @@ class Creation:
         argv: list[str | Path] = ["cp", "-R", self._template, self._cluster.data / name]
         await self._deployment.run(argv, self._log, f"copying the data to {name}", {})
 
-    async def _on_primary(self, region: str, statements: Sequence[str]) -> None:
+    async def _execute_on_primary(self, region: str, statements: Sequence[str]) -> None:
         node = self._cluster.topology.node(self._deployment.primaries[region])
         try:
             async with self._deployment.connection(node) as connection:

@@ -88,14 +88,16 @@ class LocalDeployment:
     def command(self, node: Node) -> Command:
         """The command that starts the node."""
         if node.role == "api":  # as ourselves: another user may not reach our packages
-            return Command([sys.executable, "-m", API_MODULE, self._orders(node)], self.data, python_environment())
+            return Command(
+                [sys.executable, "-m", API_MODULE, self._api_settings_file(node)], self.data, python_environment()
+            )
         if node.role == "zookeeper":
-            return self._zookeeper(node)
+            return self._zookeeper_command(node)
         return self.postgres_command(node.region, self.data / node.name)
 
     def postgres_command(self, region: str, directory: Path) -> Command:
         env = {
-            "PGSERVICEFILE": str(self._services(region)),
+            "PGSERVICEFILE": str(self._service_file(region)),
             "PGPASSFILE": str(self._passwords),
             "LC_ALL": "C",
             "PATH": os.defpath,
@@ -108,7 +110,7 @@ class LocalDeployment:
             stop=signal.SIGINT,  # "fast": ends sessions, writes a checkpoint
         )
 
-    def _zookeeper(self, node: Node) -> Command:
+    def _zookeeper_command(self, node: Node) -> Command:
         directory = self.data / node.name  # its working directory, so that no setting contains the path
         classpath = os.pathsep.join(map(str, self._tools.classpath))
         hasty = () if self._cluster.durable else settings.JVM_NOT_DURABLE
@@ -122,10 +124,10 @@ class LocalDeployment:
     def _passwords(self) -> Path:
         return self.data / "passwords"
 
-    def _services(self, region: str) -> Path:
+    def _service_file(self, region: str) -> Path:
         return self.data / f"{region}.pg_service.conf"
 
-    def _orders(self, node: Node) -> Path:
+    def _api_settings_file(self, node: Node) -> Path:
         """The file with an API node's settings."""
         return self.data / f"{node.name}.json"
 
@@ -135,9 +137,12 @@ class LocalDeployment:
 
     def view(self, wan: Wan, region: str) -> dict[str, Address]:
         """Node name to the address that clients of ``region`` dial."""
-        return {node.name: self._seen(wan, region, node.name, first_service(node.role)) for node in self.topology.nodes}
+        return {
+            node.name: self._address_from(wan, region, node.name, first_service(node.role))
+            for node in self.topology.nodes
+        }
 
-    def _seen(self, wan: Wan, region: str, node: str, service: str) -> Address:
+    def _address_from(self, wan: Wan, region: str, node: str, service: str) -> Address:
         """The address at which ``region`` dials a service: directly within the region, otherwise through the WAN."""
         if self.topology.node(node).region == region:
             return self.address(node, service)
@@ -150,7 +155,7 @@ class LocalDeployment:
         """Make an empty data directory that the servers' user owns."""
         self.delete_data()
         self.data.mkdir(mode=0o700, exist_ok=True)
-        self._own(self.data)
+        self._give_to_servers_user(self.data)
         for node in self.nodes:
             if node.role == "zookeeper":
                 self._make_zookeeper(node.name)
@@ -158,7 +163,7 @@ class LocalDeployment:
 
     def _make_zookeeper(self, name: str) -> None:
         (self.data / name).mkdir(mode=0o700)
-        self._own(self.data / name)
+        self._give_to_servers_user(self.data / name)
 
     def remembers(self, node: Node) -> bool:
         """Whether a ZooKeeper server may vote: it has its data, or is new. See `settings.JVM_REMEMBERS`."""
@@ -171,7 +176,7 @@ class LocalDeployment:
         for region in self.topology.regions:
 
             def seen(node: str, service: str, region: str = region.name) -> Address:
-                return self._seen(wan, region, node, service)
+                return self._address_from(wan, region, node, service)
 
             self.configure_services(wan, region.name)
             zookeepers = {
@@ -190,15 +195,18 @@ class LocalDeployment:
                 addresses = self.view(wan, node.region)
                 view = View(node.region, self.topology, addresses, self._cluster.credentials, self.primaries)
                 at = self.address(node.name, "http")
-                self.write(self._orders(node), json.dumps({"view": view.to_dict(), "host": at.host, "port": at.port}))
+                self.write(
+                    self._api_settings_file(node),
+                    json.dumps({"view": view.to_dict(), "host": at.host, "port": at.port}),
+                )
 
     def configure_services(self, wan: Wan, region: str) -> None:
         """Write the addresses at which the region's servers reach each region's primary."""
         primaries = {
-            each.primary: self._seen(wan, region, self.primaries[each.name], "postgres")
+            each.primary: self._address_from(wan, region, self.primaries[each.name], "postgres")
             for each in self.topology.regions
         }
-        self.write(self._services(region), settings.service_file(primaries))
+        self.write(self._service_file(region), settings.service_file(primaries))
 
     def is_primary(self, node: Node) -> bool:
         return node.role in ("primary", "replica") and node.name == self.primaries[node.region]
@@ -269,9 +277,9 @@ class LocalDeployment:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
             os.fchmod(file.fileno(), 0o600)  # libpq ignores passwords that others can read
             file.write(text)
-        self._own(path)
+        self._give_to_servers_user(path)
 
-    def _own(self, path: Path) -> None:
+    def _give_to_servers_user(self, path: Path) -> None:
         if self._tools.uid is not None:
             os.chown(path, self._tools.uid, self._tools.uid)
 

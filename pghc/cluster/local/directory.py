@@ -73,7 +73,7 @@ class ClusterDirectory:
                         step.chmod(0o711 if os.geteuid() == 0 else 0o700)  # regardless of the umask
             self.logs.mkdir(mode=0o700, exist_ok=True)
         except OSError as error:
-            raise _failed("make", self.directory, error) from error
+            raise _file_error("make", self.directory, error) from error
 
     def log(self, node: str) -> Path:
         return self.logs / f"{node}.log"
@@ -87,7 +87,7 @@ class ClusterDirectory:
         except (FileNotFoundError, NotADirectoryError, IsADirectoryError):
             return False
         except OSError as error:
-            raise _failed("read", self._cluster, error) from error
+            raise _file_error("read", self._cluster, error) from error
         if b'"replicator_password"' in text:
             return True
         # A damaged file counts only with further signs, because a user's project may have a cluster.json and a lock
@@ -235,10 +235,16 @@ class ClusterDirectory:
         try:
             for folder in folders:
                 places.delete_own_files(folder, regions)
-            for path in (_aside(self._supervisor), self._supervisor, _aside(self._cluster), self._cluster, self.lock):
+            for path in (
+                _temporary_path(self._supervisor),
+                self._supervisor,
+                _temporary_path(self._cluster),
+                self._cluster,
+                self.lock,
+            ):
                 path.unlink(missing_ok=True)
         except OSError as error:
-            raise _failed("delete", Path(error.filename or self.directory), error) from error
+            raise _file_error("delete", Path(error.filename or self.directory), error) from error
         with suppress(OSError):  # it has other files, or is a link
             if not self.directory.samefile(os.curdir):
                 self.directory.rmdir()
@@ -316,7 +322,7 @@ def lock_within(patience: float, lock: IO[str], *, shared: bool = False) -> bool
         except BlockingIOError:
             continue
         except OSError as error:
-            raise _failed("lock", Path(lock.name), error) from error
+            raise _file_error("lock", Path(lock.name), error) from error
         return True
     return False
 
@@ -339,7 +345,7 @@ def _read(path: Path) -> dict[str, Any] | None:
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
-        raise _failed("read", path, error) from error
+        raise _file_error("read", path, error) from error
     except ValueError as error:
         raise ClusterError(f"{path} is damaged: {error}", DAMAGED) from error
     return saved if isinstance(saved, dict) else {}
@@ -347,7 +353,7 @@ def _read(path: Path) -> dict[str, Any] | None:
 
 def _write(path: Path, data: Mapping[str, Any], *, durable: bool = False) -> None:
     """Write a file atomically, readable by its owner only."""
-    new = _aside(path)
+    new = _temporary_path(path)
     try:
         with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
             json.dump(data, file, indent=1)
@@ -356,12 +362,12 @@ def _write(path: Path, data: Mapping[str, Any], *, durable: bool = False) -> Non
                 os.fsync(file)
         new.replace(path)
     except OSError as error:
-        raise _failed("write", path, error) from error
+        raise _file_error("write", path, error) from error
 
 
-def _aside(path: Path) -> Path:
+def _temporary_path(path: Path) -> Path:
     return path.with_name(f".pghc-new-{path.name}")
 
 
-def _failed(verb: str, path: Path, error: OSError) -> ClusterError:
+def _file_error(verb: str, path: Path, error: OSError) -> ClusterError:
     return ClusterError(f"could not {verb} {path}: {error.strerror or error}", remedy(str(error)))

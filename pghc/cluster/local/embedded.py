@@ -119,9 +119,9 @@ class Embedded(Replacing):
         else:
             supervisor = self._start_supervisor(progress)
         request = {"op": "up", "owner": self._owner} | ({} if running else {"repairs": True})
-        with self._asked(supervisor, request) as (answers, connection):
+        with self._open_request(supervisor, request) as (answers, connection):
             try:
-                new = _result(answers, progress).get("new", False)
+                new = _read_result(answers, progress).get("new", False)
             except ClusterError:
                 if not running:  # the supervisor ends by itself, with all servers
                     with self._files.locked(20):
@@ -185,7 +185,7 @@ class Embedded(Replacing):
             return [each for each in schema_drift.find(views) if each]
         except Unavailable as error:
             if error.node and (holders := _locks.ask(views[0], error.node, _locks.WAITED_FOR)):
-                raise _locks.blocked(error.node, holders) from error
+                raise _locks.blocked_error(error.node, holders) from error
             return []  # an interrupted promotion, which `restore` completes
 
     def down(self, *, purge: bool = False) -> None:
@@ -374,11 +374,11 @@ class Embedded(Replacing):
         supervisor = self._files.supervisor()
         if supervisor is None:
             raise self._not_running()
-        with self._asked(supervisor, {"op": operation, **arguments}, patience) as (answers, _):
-            return _result(answers, quiet)
+        with self._open_request(supervisor, {"op": operation, **arguments}, patience) as (answers, _):
+            return _read_result(answers, quiet)
 
     @contextmanager
-    def _asked(
+    def _open_request(
         self, supervisor: dict[str, Any], request: dict[str, Any], patience: float = START
     ) -> Iterator[tuple[Iterator[bytes], socket.socket]]:
         """Send a request to the supervisor. Yields the lines of its answer, and the connection."""
@@ -438,7 +438,7 @@ def _shape(topology: Topology) -> list[tuple[str, int]]:
     return [(region.name, region.replicas) for region in topology.regions]
 
 
-def _result(answers: Iterator[bytes], progress: Progress) -> Any:
+def _read_result(answers: Iterator[bytes], progress: Progress) -> Any:
     """The result in the last line of the answers. Raises the error in it."""
     for line in answers:
         answer = json.loads(line)

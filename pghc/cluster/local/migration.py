@@ -132,13 +132,13 @@ def carry(older: Older, views: Mapping[str, View], tools: Tools, progress: Progr
         for region, directory in older.primaries():
             progress(f"reading the older chain of {region}")
             chains[region] = _dump(directory, older.data / f"{region}.chain", tools)
-        lengths = {region: _valid(path) for region, path in chains.items()}
+        lengths = {region: _valid_length(path) for region, path in chains.items()}
         chosen = max(lengths, key=lengths.__getitem__, default="")
         told = []
         if chosen and lengths[chosen]:
             progress(f"carrying {lengths[chosen]} entries over")
             told = _apply(chains[chosen], lengths[chosen], views)
-        told += _left_out(chains, chosen, lengths.get(chosen, 0), older.directory / "left-out.tsv")
+        told += _write_left_out(chains, chosen, lengths.get(chosen, 0), older.directory / "left-out.tsv")
         for path in chains.values():
             path.unlink()
         older.pending.unlink()
@@ -177,7 +177,7 @@ def _read(path: Path) -> Iterator[tuple[Row, str]]:
             yield Row(int(zk_id), node_id, digest), request if request != "\\N" else str(uuid4())
 
 
-def _valid(path: Path) -> int:
+def _valid_length(path: Path) -> int:
     """How many entries there are from the first on whose links hold."""
     count, digest = 0, ROOT
     for row, _ in _read(path):
@@ -223,7 +223,7 @@ def _await_replica(primary: Primary) -> None:
     raise ClusterError(f"no replica of {primary.node} has the carried entries", "`pghc up` waits again.")
 
 
-def _left_out(chains: Mapping[str, Path], chosen: str, length: int, file: Path) -> list[str]:
+def _write_left_out(chains: Mapping[str, Path], chosen: str, length: int, file: Path) -> list[str]:
     """Write the entries that are not in the chosen chain to ``file``, and say how many each region had."""
     told = []
     with open(file, "w") as out:

@@ -121,7 +121,7 @@ class Supervisor:
                 if new or not repairs:
                     await self.repaired(say)
                 self._up_seconds = round(time.monotonic() - begin, 2)
-                self._remember()
+                self._save_state()
             else:
                 await self._heal(say)
             return {"up_seconds": self._up_seconds, "new": new}
@@ -329,7 +329,7 @@ class Supervisor:
             self._cluster = replace(self._cluster, primaries=dict(deployment.primaries))
             self._files.save(self._cluster)
             deployment.configure(wan)
-            self._remember()
+            self._save_state()
 
     async def copy(self, _: Say, node: str, source: str, primary: bool) -> None:
         async with self._copying:  # an earlier copy may still run, although its client has ended
@@ -472,7 +472,7 @@ class Supervisor:
             loop.add_signal_handler(number, self._ending.set)
         server = await asyncio.start_server(self._answer, "127.0.0.1", 0)
         self._port = server.sockets[0].getsockname()[1]
-        self._remember()
+        self._save_state()
         ready({"port": self._port})
         loop.call_later(ORDERS_SECONDS, lambda: None if self._wan or self._starting else self._ending.set())
         while not self._ending.is_set():
@@ -482,7 +482,7 @@ class Supervisor:
                 self._ending.set()
             elif self._ending.is_set() or not self._files.beat():
                 with suppress(ClusterError):  # a full disk
-                    self._remember()
+                    self._save_state()
         if self._starting:
             self._starting.cancel()
             await asyncio.wait([self._starting], timeout=20)
@@ -490,7 +490,7 @@ class Supervisor:
             await self._stop_servers()
         server.close()
 
-    def _remember(self) -> None:
+    def _save_state(self) -> None:
         """Write supervisor.json, by which clients find this process and the servers."""
         views = {}
         if self._wan and self._up_seconds is not None:
@@ -530,7 +530,7 @@ class Supervisor:
             work = asyncio.create_task(_outcome(_with_reports(operation(say, **request), say)))
             gone = asyncio.create_task(reader.read())  # ends when the client closes the connection
             if operation == self.up:
-                await self._attend(work, gone)
+                await self._wait_for_up(work, gone)
             send(**await work)
             if owner or request.get("repairs"):
                 with suppress(OSError):
@@ -542,7 +542,7 @@ class Supervisor:
             gone.cancel()
         writer.close()
 
-    async def _attend(self, work: asyncio.Task[dict[str, Any]], gone: asyncio.Task[bytes]) -> None:
+    async def _wait_for_up(self, work: asyncio.Task[dict[str, Any]], gone: asyncio.Task[bytes]) -> None:
         """Wait for `up`. A first start is stopped if it fails or if its client disconnects."""
         cold = self._wan is None
         self._starting = work
@@ -601,8 +601,8 @@ def main() -> None:
     files = ClusterDirectory(Path(orders["directory"]))
     owner = psutil.Process(orders["ends_with"]) if orders.get("ends_with") else None
     with open(files.lock, "a") as lock:
-        if not _hold(lock, files):
-            _ready(files, {})
+        if not _acquire_lock(lock, files):
+            _report_ready(files, {})
             return
         os.umask(0o077)
         cluster = files.cluster()
@@ -617,7 +617,7 @@ def main() -> None:
             guard.dismiss()
 
 
-def _hold(lock: IO[str], files: ClusterDirectory) -> bool:
+def _acquire_lock(lock: IO[str], files: ClusterDirectory) -> bool:
     """Get the lock, or return False when another supervisor runs. One that is stopping keeps the lock for a while."""
     for _ in polls(CLEARING_SECONDS, 0.05):
         if lock_within(0, lock):
@@ -633,10 +633,10 @@ async def _serve(
     def may_run() -> bool:
         return files.is_locked_by(lock) and (owner is None or _jupyter.runs(owner))
 
-    await Supervisor(files, cluster, tools, guard).serve(partial(_ready, files), may_run)
+    await Supervisor(files, cluster, tools, guard).serve(partial(_report_ready, files), may_run)
 
 
-def _ready(files: ClusterDirectory, message: dict[str, Any]) -> None:
+def _report_ready(files: ClusterDirectory, message: dict[str, Any]) -> None:
     """Answer the process that started this one. Errors go to the log from now on."""
     with processes.appending(files.log("supervisor")) as log:
         os.dup2(log.fileno(), sys.stderr.fileno())

@@ -95,7 +95,7 @@ class Owners:
             there = kept.connection if kept else stack.enter_context(self._open_primary(entry.node_id))
             try:
                 if not (kept and kept.is_dead(entry.zk_id)):
-                    survey = self._survey(there)
+                    survey = self._read_live_owners(there)
                     if survey.is_dead(entry.zk_id):
                         self._surveys[entry.node_id] = survey
                         self._connections.push(stack.pop_all())
@@ -104,7 +104,7 @@ class Owners:
                 self._surveys.pop(entry.node_id, None)
                 raise
 
-    def _survey(self, there: Connection) -> _LiveOwners:
+    def _read_live_owners(self, there: Connection) -> _LiveOwners:
         taken = self._sequencer.last(self._deadline - time.monotonic())  # first: a writer locks before it asks
         up_to, alive = taken, set()
         for kind, number in query(there, LOCKS, OWNS, ASKS).fetchall():

@@ -28,13 +28,13 @@ Ids = dict[str, str | None]
 
 def create(zookeeper: KazooClient, path: str, timeout: float) -> None:
     """Create the node unless it exists. Below another sequencer's path, it would use up a number that has no owner."""
-    request = _until(zookeeper, path, timeout)
+    request = _requester_with_timeout(zookeeper, path, timeout)
     existing = path
     while not (stat := request(partial(zookeeper.exists_async, existing))) and existing.strip("/"):
         existing = posixpath.dirname(existing.rstrip("/"))
     if stat and existing == path:
         return
-    if _gives_numbers(zookeeper, existing, request):
+    if _is_sequencer_path(zookeeper, existing, request):
         what = f"{path} lies below {existing}, where another sequencer keeps its numbers"
         raise SetupError(f"{what}. Nothing was created. Use a path beside it.")
     with suppress(zk.NodeExistsError):
@@ -43,7 +43,7 @@ def create(zookeeper: KazooClient, path: str, timeout: float) -> None:
 
 def known_ids(zookeeper: KazooClient, path: str, timeout: float, new: Ids) -> Ids:
     """The recorded ids, after adding those of ``new`` whose node_id has none yet."""
-    request = _until(zookeeper, path, timeout)
+    request = _requester_with_timeout(zookeeper, path, timeout)
     while True:
         data, stat = request(partial(zookeeper.get_async, path))
         if data and not data.startswith(MARK):
@@ -63,7 +63,7 @@ def known_ids(zookeeper: KazooClient, path: str, timeout: float, new: Ids) -> Id
 
 def use_up(zookeeper: KazooClient, path: str, count: int, timeout: float) -> None:
     """Use up ``count`` numbers, or none. The version check keeps a request that is sent twice from counting twice."""
-    request = _until(zookeeper, path, timeout)
+    request = _requester_with_timeout(zookeeper, path, timeout)
     data, stat = request(partial(zookeeper.get_async, path))
 
     def send() -> Any:
@@ -82,7 +82,7 @@ def use_up(zookeeper: KazooClient, path: str, count: int, timeout: float) -> Non
 
 def delete(zookeeper: KazooClient, path: str, nodes: list[str], timeout: float) -> None:
     """Delete ``nodes`` in one request, except those that another client or an earlier try has deleted."""
-    request = _until(zookeeper, path, timeout)
+    request = _requester_with_timeout(zookeeper, path, timeout)
     remaining = list(nodes)
 
     def send() -> Any:
@@ -110,7 +110,7 @@ def _first_failure(results: list[object]) -> Exception | None:
     return None
 
 
-def _gives_numbers(zookeeper: KazooClient, path: str, request: Callable[[Callable[[], Any]], Any]) -> bool:
+def _is_sequencer_path(zookeeper: KazooClient, path: str, request: Callable[[Callable[[], Any]], Any]) -> bool:
     with suppress(SetupError, zk.NoNodeError):  # the client need not have the right to read it
         data, _ = request(partial(zookeeper.get_async, path))
         if data and data.startswith(MARK):
@@ -119,7 +119,7 @@ def _gives_numbers(zookeeper: KazooClient, path: str, request: Callable[[Callabl
     return False
 
 
-def _until(zookeeper: KazooClient, path: str, timeout: float) -> Callable[[Callable[[], Any]], Any]:
+def _requester_with_timeout(zookeeper: KazooClient, path: str, timeout: float) -> Callable[[Callable[[], Any]], Any]:
     """A function that sends requests as `ask` does, with one timeout for all of them."""
     deadline = time.monotonic() + timeout
     return lambda send: ask(zookeeper, path, send, deadline - time.monotonic())

@@ -16,7 +16,7 @@ from .paths import Ids, known_ids
 
 ID = "select substring(obj_description('public.chain'::regclass, 'pg_class') from '^pghc primary (\\S+)$')"
 
-#: Prepares the writer's session, and reads a `Start`. It is one statement, because every transaction runs it.
+#: Prepares the writer's session, and reads a `PrimaryAtStart`. It is one statement, because every transaction runs it.
 BEGIN = f"""
 select
     -- The server must end the transaction of a paused or dead client, because its entry would block rule 4.
@@ -50,7 +50,7 @@ OWNER_ABOVE_READ_COMMITTED = """select subowner::regrole::text
     ) in ('repeatable read', 'serializable')"""
 
 
-class Start(NamedTuple):
+class PrimaryAtStart(NamedTuple):
     """The state of the writer's own primary before the transaction takes its number."""
 
     last: Row
@@ -70,14 +70,14 @@ class Primaries:
     sequencer: _Numbers
     deadline: float
 
-    def begin(self, idle_timeout: float) -> Start:
+    def begin(self, idle_timeout: float) -> PrimaryAtStart:
         """Prepare the writer's session, and read the state of its primary. Opens no transaction."""
         [row] = query(self.db, BEGIN, f"{idle_timeout:f}s")
         _, _, zk_id, node_id, last_hash, found_id, isolation, receiving, added_oids, added_names = row
         last = START if zk_id is None else Row(zk_id, node_id, last_hash)
-        return Start(last, found_id, isolation, receiving, set(zip(added_oids, added_names, strict=True)))
+        return PrimaryAtStart(last, found_id, isolation, receiving, set(zip(added_oids, added_names, strict=True)))
 
-    def check_own(self, start: Start) -> set[str]:
+    def check_own(self, start: PrimaryAtStart) -> set[str]:
         """Refuse an own primary that is the wrong one, and record its id. Returns the other known node_ids."""
         if not self._records_ids():
             return set()

@@ -37,7 +37,7 @@ def ask(zookeeper: KazooClient, path: str, send: Callable[[], Any], timeout: flo
     lost = zk.ConnectionLoss, zk.SessionExpiredError, zk.SessionMovedError, zookeeper.handler.timeout_exception
     while (left := deadline - time.monotonic()) > 0:
         _check_thread(zookeeper)
-        waited = _waited(zookeeper)
+        waited = _seconds_unanswered(zookeeper)
         if zookeeper.connected and waited < OVERDUE_SECONDS:
             try:
                 reply = send()
@@ -53,7 +53,7 @@ def ask(zookeeper: KazooClient, path: str, send: Callable[[], Any], timeout: flo
     raise TimeoutError("ZooKeeper did not answer in time. The client must be started and reach a quorum")
 
 
-def _waited(zookeeper: KazooClient) -> float:
+def _seconds_unanswered(zookeeper: KazooClient) -> float:
     """For how many seconds the remembered request has been without an answer. 0 if there is none."""
     reply, sent = _in_flight.get(zookeeper, (None, 0.0))
     seconds = time.monotonic() - sent

@@ -12,7 +12,7 @@ from psycopg.pq import PGconn, TransactionStatus
 from psycopg.rows import tuple_row
 
 from ..checks import _hang_up
-from ..connections import Connect, Connection, _opened, query
+from ..connections import Connect, Connection, _open_connection, query
 from . import settings
 from .owners import statement_to_own
 
@@ -44,7 +44,7 @@ class WriterSession:
         self._restore = ""
         self._prepared: set[tuple[str, ...]] = set()
         with ExitStack() as stack:
-            self.db = stack.enter_context(_opened(connect, node_id, None))
+            self.db = stack.enter_context(_open_connection(connect, node_id, None))
             self._socket = stack.enter_context(socket.fromfd(self.db.fileno(), socket.AF_INET, socket.SOCK_STREAM))
             self._custom_names = settings.names_in_earlier_statements(self.db)
             self._encoding = self.db.info.encoding
@@ -88,7 +88,7 @@ class WriterSession:
     def begin(self, numbers: range, silence: float) -> None:
         """Record the state that each block will get, and prepare the first turn as `reset` does a later one."""
         if query(self.db, HAS_MORE_THAN_SETTINGS).fetchone() == (True,):  # only connect() can make that again
-            self._run(_limit_silence(silence), statement_to_own(numbers, release_others=False))
+            self._run(_idle_timeout_sql(silence), statement_to_own(numbers, release_others=False))
             return
         self._restore = settings.statements_to_restore(self.db, self._custom_names)
         self._prepared = self._clear(numbers, silence)
@@ -129,7 +129,7 @@ class WriterSession:
     def _clear(self, numbers: range, silence: float | None) -> set[tuple[str, ...]]:
         """Restore the session's state, and lock only ``numbers``. Returns a summary of its prepared statements."""
         locks = statement_to_own(numbers, release_others=True)
-        return self._run(CLEAR, self._restore, _limit_silence(silence), locks, FLUSH_AND_PREPARED)
+        return self._run(CLEAR, self._restore, _idle_timeout_sql(silence), locks, FLUSH_AND_PREPARED)
 
     def _run(self, *statements: str) -> set[tuple[str, ...]]:
         """Run the statements in one round trip. Returns the rows of the last one."""
@@ -140,6 +140,6 @@ class WriterSession:
         return set(cursor)
 
 
-def _limit_silence(seconds: float | None) -> str:
+def _idle_timeout_sql(seconds: float | None) -> str:
     """SQL that makes the server end the session after ``seconds`` without a statement. Empty for no limit."""
     return f"set idle_session_timeout = '{seconds:f}s'" if seconds else ""

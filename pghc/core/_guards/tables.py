@@ -27,7 +27,8 @@ RETRY_SECONDS = 60.0
 #: The question must leave the transaction most of its time.
 ASK_SHARE_OF_TIME_LEFT = 1 / 3
 
-#: The tables that this transaction has written or altered, if the chain replicates at all: the columns of `Written`.
+#: The tables that this transaction has written or altered, if the chain replicates at all.
+#: It gives the columns of `ChangedTable`.
 #: A catalog row of this transaction has the age 0, and one of its savepoints a little less. The lower bound of a
 #: million leaves out old frozen rows, whose age is negative once the transaction ids have wrapped around.
 WRITTEN = """
@@ -97,7 +98,7 @@ RECEIVED = """select format('%s.%I', relnamespace::regnamespace, relname)
 REFRESH = "On every primary, create it and run ALTER SUBSCRIPTION ... REFRESH PUBLICATION WITH (copy_data = false)"
 
 
-class Written(NamedTuple):
+class ChangedTable(NamedTuple):
     """A table that the transaction has written or altered, and whether it replicates."""
 
     table: str
@@ -131,7 +132,7 @@ class Tables:
 
     def prepare(self, added: set[tuple[int, str]], others: set[str]) -> None:
         """Do the slow parts before the writer takes a number: plan the query, and ask the others after a migration."""
-        self._written()
+        self._read_written_tables()
         known = self._answers.get(self._node_id)
         retry = time.monotonic() + RETRY_SECONDS
         if known and (known.added, known.others) == (added, others):
@@ -149,7 +150,7 @@ class Tables:
     def check(self) -> None:
         """Raise `SetupError` for a write that is certainly a mistake, and log one that may be."""
         names = set()
-        for written in self._written():
+        for written in self._read_written_tables():
             if not set(written.names).isdisjoint(self._local or ()):
                 continue
             if written.has_rows:
@@ -160,7 +161,7 @@ class Tables:
                 _log.warning(message, self._node_id, written.table)
         self._check_others(names)
 
-    def _check_here(self, written: Written) -> None:
+    def _check_here(self, written: ChangedTable) -> None:
         table, why_local = written.table, written.why_local
         if why_local and (written.with_chain or self._local is not None):
             remedy = REFRESH if written.with_chain else "Use a published table"
@@ -180,8 +181,8 @@ class Tables:
                 what = f"{min(missing)}, which was last seen missing from a subscription of {other}"
                 raise self._refusal(what, REFRESH)
 
-    def _written(self) -> list[Written]:
-        return [Written(*row) for row in query(self._primaries.db, WRITTEN, prepare=True)]
+    def _read_written_tables(self) -> list[ChangedTable]:
+        return [ChangedTable(*row) for row in query(self._primaries.db, WRITTEN, prepare=True)]
 
     def _ask(self, others: set[str]) -> dict[str, set[str]]:
         """The tables that each primary receives, if it answers soon. One that is down must not stop this region."""

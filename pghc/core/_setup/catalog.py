@@ -71,7 +71,7 @@ class PrimaryCatalog:
         [self.server] = read(rows.ServerRow)
         self.left_origins = read(rows.LeftOrigin)
         self.subscriptions = read(rows.Subscription)
-        self.sequences = [_sequence(fields) for fields in results[rows.SequenceRow]]
+        self.sequences = [_sequence_row(fields) for fields in results[rows.SequenceRow]]
         self.settings = {setting.name: setting for setting in read(rows.Setting)}
         self.roles = {role.name: role for role in read(rows.Role)}
         self.relations = {relation.name: relation for relation in read(rows.RelationRow)}
@@ -81,18 +81,18 @@ class PrimaryCatalog:
         self.slots = {slot.name: slot for slot in read(rows.Slot)}
         self.errors_at_start = {worker.subscription: worker.errors for worker in read(rows.WorkerRow)}
 
-        self.columns = _grouped(read(rows.ColumnRow), lambda column: column.table)
-        self.keys = _grouped(read(rows.KeyRow), lambda key: key.table)
-        self.expression_indexes = _grouped(read(rows.ExpressionIndex), lambda index: index.table)
-        self.constraints = _grouped(read(rows.Constraint), lambda constraint: constraint.table)
-        self.triggers = _grouped(read(rows.Trigger), lambda trigger: trigger.table)
-        self.calls = _grouped(read(rows.FunctionUse), lambda call: call.table)
-        self.missing_rights = _grouped(read(rows.MissingRight), lambda right: right.subscription)
+        self.columns = _group_by(read(rows.ColumnRow), lambda column: column.table)
+        self.keys = _group_by(read(rows.KeyRow), lambda key: key.table)
+        self.expression_indexes = _group_by(read(rows.ExpressionIndex), lambda index: index.table)
+        self.constraints = _group_by(read(rows.Constraint), lambda constraint: constraint.table)
+        self.triggers = _group_by(read(rows.Trigger), lambda trigger: trigger.table)
+        self.calls = _group_by(read(rows.FunctionUse), lambda call: call.table)
+        self.missing_rights = _group_by(read(rows.MissingRight), lambda right: right.subscription)
 
-        self.hidden_named = _grouped(read(rows.HiddenName), lambda hidden: hidden.bare_name)
-        self.overloads_named = _grouped(read(rows.Overload), lambda operator: operator.bare_name)
-        self.functions_named = _grouped(self.functions.values(), lambda function: function.bare_name)
-        self.types_named = _grouped(self.types.values(), lambda user_type: user_type.bare_name)
+        self.hidden_named = _group_by(read(rows.HiddenName), lambda hidden: hidden.bare_name)
+        self.overloads_named = _group_by(read(rows.Overload), lambda operator: operator.bare_name)
+        self.functions_named = _group_by(self.functions.values(), lambda function: function.bare_name)
+        self.types_named = _group_by(self.types.values(), lambda user_type: user_type.bare_name)
 
         #: The relations and sequences that ``local`` names, and those of its names that match nothing here.
         self.local, self.unknown_local = self._find_local(local)
@@ -183,12 +183,12 @@ def milliseconds(seconds: float) -> int:
     return max(round(seconds * 1000), 1)
 
 
-def _sequence(fields: Fields) -> rows.SequenceRow:
+def _sequence_row(fields: Fields) -> rows.SequenceRow:
     columns = [rows.FilledColumn(**column) for column in fields["columns"]]
     return rows.SequenceRow(**fields)._replace(columns=columns)
 
 
-def _grouped(found: Iterable[Row], key: Callable[[Row], str]) -> defaultdict[str, list[Row]]:
+def _group_by(found: Iterable[Row], key: Callable[[Row], str]) -> defaultdict[str, list[Row]]:
     groups = defaultdict(list)
     for row in found:
         groups[key(row)].append(row)

@@ -121,13 +121,13 @@ def change_schema(
     `MaybeCommitted` names the primaries whose commit is in doubt.
     """
     check_arguments("change_schema()", primaries, local, timeout)
-    scripts = _scripts(ddl)
+    scripts = _prepare_scripts(ddl)
     nodes = [ChangeTarget(name, db) for name, db in primaries.items()]
     _check_arguments(nodes, local, lock_timeout)
     deadline = time.monotonic() + timeout
     with ExitStack() as stack:
         for node in nodes:
-            with _explained(node):
+            with _explain_errors(node):
                 stack.enter_context(_cut_off(node.db, timeout + 1))  # after the server's own timeout
                 _check_primary(node)
                 if not partial:
@@ -140,9 +140,9 @@ def change_schema(
         checksums = {}
         new_tables: set[str] = set()
         for node in nodes:
-            with _explained(node):
+            with _explain_errors(node):
                 _migrate(node, scripts, deadline)
-                checksums[node.name] = _checksums(node, local)
+                checksums[node.name] = _read_checksums(node, local)
                 new_tables.update(table for (table,) in node.run(UNSUBSCRIBED))
         _check_equal(checksums)
         _commit(nodes)
@@ -150,12 +150,12 @@ def change_schema(
         for node in nodes:
             problems += _refresh(node)
         if new_tables:
-            problems += _early_writers(nodes, entry, new_tables)
+            problems += _report_early_writers(nodes, entry, new_tables)
     report = check_setup(primaries, local=local)
     return ReportAfterChange(report.nodes, (*problems, *report.problems))
 
 
-def _scripts(ddl: object) -> list[str]:
+def _prepare_scripts(ddl: object) -> list[str]:
     """The texts of ``ddl`` without an enclosing BEGIN and COMMIT. Refuses a text that contains its own undo."""
     texts = [ddl] if isinstance(ddl, str) else ddl
     if not isinstance(texts, list | tuple) or not all(isinstance(text, str) and "\0" not in text for text in texts):
@@ -200,7 +200,7 @@ def _check_none_is_left_out(node: ChangeTarget, given: int) -> None:
 
 
 @contextmanager
-def _explained(node: ChangeTarget) -> Iterator[None]:
+def _explain_errors(node: ChangeTarget) -> Iterator[None]:
     """Say which primary has failed before the first commit."""
     try:
         yield
@@ -295,7 +295,7 @@ def _begin_at_one_entry(nodes: list[ChangeTarget], deadline: float, lock_timeout
 
 
 def _begin_without_writers(node: ChangeTarget, lock_timeout: float) -> None:
-    with _explained(node):
+    with _explain_errors(node):
         node.run("begin isolation level read committed")
         node.run(f"set local lock_timeout = {milliseconds(lock_timeout)}")
         node.run("lock table public.chain in exclusive mode")
@@ -304,7 +304,7 @@ def _begin_without_writers(node: ChangeTarget, lock_timeout: float) -> None:
 def _last_entries(nodes: list[ChangeTarget]) -> dict[str, int]:
     ends = {}
     for node in nodes:
-        with _explained(node):
+        with _explain_errors(node):
             [(ends[node.name],)] = node.run(LAST_ENTRY)
     return ends
 
@@ -330,7 +330,7 @@ def _migrate(node: ChangeTarget, scripts: list[str], deadline: float) -> None:
     node.run(f"select set_config('role', {literal(role)}, false)")  # the steps after a SET ROLE need the superuser
 
 
-def _checksums(node: ChangeTarget, local: Collection[str]) -> dict[str, TupleRow]:
+def _read_checksums(node: ChangeTarget, local: Collection[str]) -> dict[str, TupleRow]:
     """The row count and hash of each touched table that is not ``local``. Also makes the commit wait for the disk."""
     node.run(f"{SAME_TEXT_EVERYWHERE}; set local row_security = off")
     checksums = {}
@@ -369,15 +369,15 @@ def _commit(nodes: list[ChangeTarget]) -> None:
         except psycopg.Error as error:
             failures[node.name] = error
         except BaseException as error:  # Ctrl-C, or the exception of a signal handler
-            error.add_note(_half_committed(f"was interrupted on {node.name}", committed))
+            error.add_note(_partial_commit_message(f"was interrupted on {node.name}", committed))
             raise
     if failures:
         error_of_first = next(iter(failures.values()))
         what = f"failed on {listed(failures)} ({first_line(error_of_first)})"
-        raise MaybeCommitted(_half_committed(what, committed)) from error_of_first
+        raise MaybeCommitted(_partial_commit_message(what, committed)) from error_of_first
 
 
-def _half_committed(what: str, committed: list[str]) -> str:
+def _partial_commit_message(what: str, committed: list[str]) -> str:
     return (
         f"The commit {what}, and succeeded on {listed(committed) or 'no other primary'}. "
         "Keep the writers stopped. Call change_schema() with partial=True and only the primaries that lack the "
@@ -398,7 +398,7 @@ def _refresh(node: ChangeTarget) -> Iterator[Problem]:
         yield Problem(node.name, "unreplicated", f"{what} Remove the cause, and run the repairs of check_setup().")
 
 
-def _early_writers(nodes: list[ChangeTarget], entry: int, new_tables: set[str]) -> Iterator[Problem]:
+def _report_early_writers(nodes: list[ChangeTarget], entry: int, new_tables: set[str]) -> Iterator[Problem]:
     """Report a writer that may have run between the migration's commit and the refresh of the subscriptions.
 
     The locks end with the commit, and a refresh cannot run before it. A writer that has waited gets in between.

@@ -35,26 +35,26 @@ def check_setup(
     problems: list[Problem] = []
     readable: list[PrimaryCatalog] = []
     for node, db in primaries.items():
-        problems += _too_new(node, db)
-        found = _read(node, db, local, timeout, readable)
+        problems += _check_newer_version(node, db)
+        found = _read_catalog(node, db, local, timeout, readable)
         if isinstance(found, Problem):
             problems.append(found)
         else:
             readable.append(found)
     try:
-        for problem in _judge(readable, local, complete=len(readable) == len(primaries)):
+        for problem in _find_problems(readable, local, complete=len(readable) == len(primaries)):
             problems.append(problem)
     except psycopg.Error as error:
         lost = [primary for primary in readable if primary.db.closed]
         for primary in lost or readable:
-            problems.append(_unread(primary.node, error, timeout))
+            problems.append(_unchecked_problem(primary.node, error, timeout))
     return Report(tuple(primaries), tuple(dict.fromkeys(problems)))
 
 
-def _judge(primaries: list[PrimaryCatalog], local: Collection[str], *, complete: bool) -> Iterator[Problem]:
+def _find_problems(primaries: list[PrimaryCatalog], local: Collection[str], *, complete: bool) -> Iterator[Problem]:
     """The problems, in an order in which their repairs can run. ``complete``: every primary could be read."""
     if complete:
-        yield from _unknown_local(primaries, local)
+        yield from _check_local_names(primaries, local)
     yield from check_servers(primaries)
     yield from check_chain(primaries)
     yield from check_differences(primaries)
@@ -66,7 +66,7 @@ def _judge(primaries: list[PrimaryCatalog], local: Collection[str], *, complete:
     yield from check_links(primaries, complete=complete)
 
 
-def _unknown_local(primaries: list[PrimaryCatalog], local: Collection[str]) -> Iterator[Problem]:
+def _check_local_names(primaries: list[PrimaryCatalog], local: Collection[str]) -> Iterator[Problem]:
     unknown = set(local) - {LARGE_OBJECTS}
     for primary in primaries:
         unknown &= primary.unknown_local
@@ -74,14 +74,14 @@ def _unknown_local(primaries: list[PrimaryCatalog], local: Collection[str]) -> I
         yield primaries[0].problem("local", f"No primary has {name!r}, which `local` names. Correct the name.")
 
 
-def _too_new(node: str, db: psycopg.Connection[Any]) -> Iterator[Problem]:
+def _check_newer_version(node: str, db: psycopg.Connection[Any]) -> Iterator[Problem]:
     if not db.closed and (version := db.info.server_version // 10_000) > NEWEST_POSTGRES:
         what = f"This is Postgres {version}, and the check knows only {OLDEST_POSTGRES} to {NEWEST_POSTGRES}."
         advice = "Make sure that no publication has EXCEPT or ALL SEQUENCES, before you accept this kind of problem."
         yield Problem(node, "version", f"{what} It may miss problems. {advice}")
 
 
-def _read(
+def _read_catalog(
     node: str, db: psycopg.Connection[Any], local: Collection[str], timeout: float, others: list[PrimaryCatalog]
 ) -> PrimaryCatalog | Problem:
     """The catalog of a primary, or the reason why it cannot be judged."""
@@ -92,7 +92,7 @@ def _read(
             return Problem(node, "server", what)
         primary = PrimaryCatalog(node, db, local, timeout)
     except psycopg.Error as error:
-        return _unread(node, error, timeout)
+        return _unchecked_problem(node, error, timeout)
     if CHAIN in primary.local:
         raise SetupError("`local` names the table chain, which must replicate. Remove it from `local`.")
     if primary.server.replica:
@@ -104,7 +104,7 @@ def _read(
     return primary
 
 
-def _unread(node: str, error: psycopg.Error, timeout: float) -> Problem:
+def _unchecked_problem(node: str, error: psycopg.Error, timeout: float) -> Problem:
     advice = f"See whether the primary answers within {timeout:g} s, and check again."
     return Problem(node, "unchecked", f"The check could not finish: {first_line(error)}. {advice}")
 

@@ -50,24 +50,24 @@ def check_differences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     types: dict[str, UserType] = {}
     for primary in primaries:
         types |= primary.used_types()
-        for table in _without_chain(primary):
+        for table in _tables_without_chain(primary):
             tables.setdefault(table, []).append(primary)
 
-    yield from _databases(primaries)
-    yield from _types(primaries, set(types))
+    yield from _compare_databases(primaries)
+    yield from _compare_types(primaries, set(types))
     for name in sorted(types):
-        yield from _enum_values(primaries, name)
-    yield from _functions(primaries)
-    yield from _tables(primaries)
+        yield from _compare_enum_values(primaries, name)
+    yield from _compare_functions(primaries)
+    yield from _compare_tables(primaries)
     for table, having in tables.items():
-        yield from _columns(having, table)
+        yield from _compare_columns(having, table)
     for name in [*types, *tables]:
-        yield from _constraints(primaries, name, _own_constraints)
+        yield from _compare_constraints(primaries, name, _own_constraints)
     for table in tables:  # later, because a foreign key needs the key of its target
-        yield from _constraints(primaries, table, _foreign_keys)
+        yield from _compare_constraints(primaries, table, _foreign_keys)
     for table, having in tables.items():
-        yield from _identities(having, table)
-        yield from _expression_indexes(having, table)
+        yield from _compare_replica_identities(having, table)
+        yield from _compare_expression_indexes(having, table)
 
 
 def _compare(
@@ -90,7 +90,7 @@ def _compare(
                 yield Mismatch(primary, objects.get(name), other, found[other][name])
 
 
-def _normal(definition: str) -> str:
+def _normalize(definition: str) -> str:
     """A definition without the changes that a dump and restore makes to it.
 
     For example, ``ARRAY['a'::character varying]::text[]`` returns as ``ARRAY['a'::character varying::text]``.
@@ -99,7 +99,7 @@ def _normal(definition: str) -> str:
     return without_casts.removesuffix(" NOT VALID")
 
 
-def _without_chain(primary: PrimaryCatalog) -> dict[str, RelationRow]:
+def _tables_without_chain(primary: PrimaryCatalog) -> dict[str, RelationRow]:
     return {name: table for name, table in primary.tables.items() if name != CHAIN}
 
 
@@ -110,7 +110,7 @@ def _create_schema(primary: PrimaryCatalog, schema: str) -> list[str]:
 # Databases, types and functions
 
 
-def _databases(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+def _compare_databases(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     found = {primary: {"database": primary.server} for primary in primaries}
     for mismatch in _compare(found, _locale):
         effect = "Text that is valid or unique on one primary may not be so on the other."
@@ -122,7 +122,7 @@ def _locale(server: ServerRow) -> str:
     return f"{server.encoding}, {server.datcollate}, {server.datctype}, provider {server.provider}"
 
 
-def _types(primaries: Sequence[PrimaryCatalog], used: set[str]) -> Iterator[Problem]:
+def _compare_types(primaries: Sequence[PrimaryCatalog], used: set[str]) -> Iterator[Problem]:
     found = {}
     for primary in primaries:
         found[primary] = {name: user_type for name, user_type in primary.types.items() if name in used}
@@ -148,7 +148,7 @@ def _create_type(user_type: UserType) -> str | None:
     return None
 
 
-def _enum_values(primaries: Sequence[PrimaryCatalog], name: str) -> Iterator[Problem]:
+def _compare_enum_values(primaries: Sequence[PrimaryCatalog], name: str) -> Iterator[Problem]:
     found = {}
     for primary in primaries:
         if name in primary.types:
@@ -164,7 +164,7 @@ def _enum_values(primaries: Sequence[PrimaryCatalog], name: str) -> Iterator[Pro
         yield mismatch.problem(f"The value {missing} of the type {name}", add)
 
 
-def _functions(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+def _compare_functions(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     names = set()
     for primary in primaries:
         for function in applied_functions(primary):
@@ -189,8 +189,8 @@ def _words_of(function: Function) -> tuple[str, ...]:
 # Tables and columns
 
 
-def _tables(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
-    found = {primary: _without_chain(primary) for primary in primaries}
+def _compare_tables(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+    found = {primary: _tables_without_chain(primary) for primary in primaries}
     for mismatch in _compare(found, lambda table: (table.partition_key, table.bound, tuple(table.ancestors))):
         table = mismatch.usual
         if mismatch.own:
@@ -226,7 +226,7 @@ def _create_sequences(source: PrimaryCatalog, columns: Sequence[ColumnRow]) -> l
     return statements
 
 
-def _columns(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
+def _compare_columns(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
     """Report the columns of ``table`` that are missing or different on a primary.
 
     Defaults may differ, because a replicated row brings all its values.
@@ -253,7 +253,7 @@ def _columns(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Proble
 
 def _formula(column: ColumnRow) -> str | None:
     """The expression of a generated column."""
-    return _normal(column.expression) if column.generated and column.expression else None
+    return _normalize(column.expression) if column.generated and column.expression else None
 
 
 def _not_null(column: ColumnRow) -> str:
@@ -291,10 +291,10 @@ def _own_constraints(primary: PrimaryCatalog, table: str) -> ByDefinition:
     found: ByDefinition = {}
     for constraint in primary.constraints[table]:
         if constraint.kind != ConstraintKind.FOREIGN_KEY:
-            found[_normal(constraint.definition)] = constraint
+            found[_normalize(constraint.definition)] = constraint
     for key in primary.keys[table]:
         if not key.implied:
-            found[_normal(_after_using(key.definition))] = key
+            found[_normalize(_after_using(key.definition))] = key
     return found
 
 
@@ -302,7 +302,7 @@ def _foreign_keys(primary: PrimaryCatalog, table: str) -> ByDefinition:
     found: ByDefinition = {}
     for constraint in primary.constraints[table]:
         if constraint.kind == ConstraintKind.FOREIGN_KEY:
-            found[_normal(constraint.definition)] = constraint
+            found[_normalize(constraint.definition)] = constraint
     return found
 
 
@@ -311,7 +311,7 @@ def _after_using(index_definition: str) -> str:
     return index_definition.rpartition(" USING ")[2]
 
 
-def _constraints(
+def _compare_constraints(
     primaries: Sequence[PrimaryCatalog], table: str, select: Callable[[PrimaryCatalog, str], ByDefinition]
 ) -> Iterator[Problem]:
     found = {primary: select(primary, table) for primary in primaries}
@@ -339,21 +339,23 @@ def _add_constraint(primary: PrimaryCatalog, constraint: Constraint) -> str:
     return f"alter {constraint.owner_kind} {constraint.table} add {name}{constraint.definition}"
 
 
-def _expression_indexes(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
+def _compare_expression_indexes(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
     """Report the expression indexes of ``table`` that only some primaries have.
 
     A row for which an index's expression fails, such as ``1 / balance``, must be refused where it is written.
     """
     found = {}
     for primary in primaries:
-        found[primary] = {_normal(_after_using(index.definition)): index for index in primary.expression_indexes[table]}
+        found[primary] = {
+            _normalize(_after_using(index.definition)): index for index in primary.expression_indexes[table]
+        }
     for mismatch in _compare(found):
         index = mismatch.usual
         create = f"create index on {table} using {_after_using(index.definition)}"
         yield mismatch.problem(f"The expression index {index.name} of {table}", create)
 
 
-def _identities(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
+def _compare_replica_identities(primaries: Sequence[PrimaryCatalog], table: str) -> Iterator[Problem]:
     """Report the primaries whose replica identity of ``table`` has other columns than the usual one.
 
     A primary must send every column of the key by which another one looks for the row.

@@ -62,17 +62,17 @@ class BodyToken(NamedTuple):
 
 
 def check_functions(primary: PrimaryCatalog) -> Iterator[Problem]:
-    for check in _checks(primary):
-        yield from _unstable(primary, check)
+    for check in _applied_checks(primary):
+        yield from _report_unstable_check(primary, check)
     for function in applied_functions(primary):
         if not function.has_path:
-            yield from _needs_path(primary, function)
+            yield from _check_search_path(primary, function)
 
 
 def applied_functions(primary: PrimaryCatalog) -> Iterator[Function]:
     """Each function that a subscription may run, directly or through another one."""
     pending = []
-    for check in _checks(primary):
+    for check in _applied_checks(primary):
         pending += check.calls
     for table in primary.tables:
         for call in primary.calls[table]:
@@ -90,11 +90,11 @@ def applied_functions(primary: PrimaryCatalog) -> Iterator[Function]:
         yield function
         if not function.has_path:  # otherwise that path also holds in the functions that it calls
             pending += function.calls
-            for token in _tokens(function.body):
+            for token in _tokenize(function.body):
                 pending += [callee.name for callee in _callees(primary, token)]
 
 
-def _checks(primary: PrimaryCatalog) -> Iterator[Constraint]:
+def _applied_checks(primary: PrimaryCatalog) -> Iterator[Constraint]:
     """The checks that a subscription runs."""
     for name in [*primary.tables, *primary.used_types()]:
         for constraint in primary.constraints[name]:
@@ -102,7 +102,7 @@ def _checks(primary: PrimaryCatalog) -> Iterator[Constraint]:
                 yield constraint
 
 
-def _unstable(primary: PrimaryCatalog, check: Constraint) -> Iterator[Problem]:
+def _report_unstable_check(primary: PrimaryCatalog, check: Constraint) -> Iterator[Problem]:
     """Report a check constraint that can refuse a replicated row which its own primary has accepted.
 
     For example, ``check (ends > now())`` can pass here, and fail when the row arrives elsewhere.
@@ -122,12 +122,12 @@ def _unstable(primary: PrimaryCatalog, check: Constraint) -> Iterator[Problem]:
         yield primary.problem("check", f"{what} {effect}", f"{alter} validate constraint {check.name}")
 
 
-def _needs_path(primary: PrimaryCatalog, function: Function) -> Iterator[Problem]:
+def _check_search_path(primary: PrimaryCatalog, function: Function) -> Iterator[Problem]:
     """Report a function that depends on the search_path, which is empty in a subscription.
 
     For example, it calls ``digits(phone)`` in place of ``public.digits(phone)``.
     """
-    tokens = [token for token in _tokens(function.body) if token.qualifier is None]
+    tokens = [token for token in _tokenize(function.body) if token.qualifier is None]
     answer = _validate(primary, function)
     hidden: list[Named] = []
     for token in tokens:
@@ -198,7 +198,7 @@ def _overloads(primary: PrimaryCatalog, function: Function, tokens: list[BodyTok
     For example, ``->`` counts in a function with an argument of the type hstore, but not in one with jsonb.
     """
     type_names = list(function.types)
-    for token in _tokens(function.body):
+    for token in _tokenize(function.body):
         if token.may_be_type or token.before == ".":
             type_names += [user_type.name for user_type in primary.types_named[token.text]]
     handled = primary.types_within(type_names)
@@ -208,7 +208,7 @@ def _overloads(primary: PrimaryCatalog, function: Function, tokens: list[BodyTok
                 yield operator
 
 
-def _tokens(body: str) -> Iterator[BodyToken]:
+def _tokenize(body: str) -> Iterator[BodyToken]:
     """The tokens of a function's body, except comments, strings and the qualifiers themselves."""
     texts = ["", ""]
     for found in TOKEN.finditer(body):

@@ -29,32 +29,34 @@ def check_links(primaries: Sequence[PrimaryCatalog], *, complete: bool) -> Itera
             if isinstance(found, Problem):
                 yield found
             elif first := streams.get((found.source, target)):
-                yield _second_stream(first, found)
+                yield _duplicate_stream_problem(first, found)
             else:
                 streams[found.source, target] = found
 
     pairs = list(permutations(primaries, 2))
     for source, target in pairs:
         stream = streams.get((source, target))
-        yield from _publications(source, stream.subscription.publications if stream else [_widest_publication(source)])
+        yield from _check_publications(
+            source, stream.subscription.publications if stream else [_widest_publication(source)]
+        )
 
     should_run = []
     for source, target in pairs:
         stream = streams.get((source, target))
         if not stream:
-            yield from _missing_subscription(source, target)
+            yield from _report_missing_subscription(source, target)
             continue
         if not _has_slot(stream):
-            yield from _missing_slot(stream)
+            yield from _report_missing_slot(stream)
         elif stream.subscription.enabled:
             should_run.append(stream)
-        yield from _rights(stream)
-        yield from _options(stream)
-        yield from _ignored_tables(stream)
+        yield from _check_rights(stream)
+        yield from _check_subscription_options(stream)
+        yield from _report_ignored_tables(stream)
     yield from check_streams(should_run)
 
 
-def _second_stream(first: ReplicationStream, second: ReplicationStream) -> Problem:
+def _duplicate_stream_problem(first: ReplicationStream, second: ReplicationStream) -> Problem:
     what = f"The subscriptions {first.name} and {second.name} both come from {second.source.node}."
     effect = "An entry and its changes must arrive once, in one stream. Let both catch up before the repair."
     return second.target.problem("subscription", f"{what} {effect}", f"drop subscription {second.name}")
@@ -81,7 +83,7 @@ def _sent_tables(publications: Sequence[Publication]) -> set[str]:
     return sent
 
 
-def _unpublished(source: PrimaryCatalog, publications: Sequence[Publication]) -> list[str]:
+def _unpublished_tables(source: PrimaryCatalog, publications: Sequence[Publication]) -> list[str]:
     sent = _sent_tables(publications)
     missing = []
     for table in source.tables.values():
@@ -97,7 +99,7 @@ def _create_publication(source: PrimaryCatalog, name: str) -> str:
     return f"create publication {name} for table {listed(roots)}"
 
 
-def _publications(source: PrimaryCatalog, names: Sequence[str]) -> Iterator[Problem]:
+def _check_publications(source: PrimaryCatalog, names: Sequence[str]) -> Iterator[Problem]:
     """The problems of the publications that one subscription reads."""
     for name in names:
         if name not in source.publications:
@@ -106,17 +108,17 @@ def _publications(source: PrimaryCatalog, names: Sequence[str]) -> Iterator[Prob
             return
     publications = [source.publications[name] for name in names]
     for publication in publications:
-        yield from _sends_local_tables(source, publication)
-        yield from _publication_options(source, publication)
+        yield from _report_published_local_tables(source, publication)
+        yield from _check_publication_options(source, publication)
     if any(publication.everything for publication in publications):
         return
-    if tables := _unpublished(source, publications):
+    if tables := _unpublished_tables(source, publications):
         what = f"The publication {names[0]} lacks {listed(tables)}. Add each table, or name it in `local`. {NOT_COPIED}"
         add = f"alter publication {names[0]} add table only {', only '.join(tables)}"
         yield source.problem("publication", what, add)
 
 
-def _sends_local_tables(source: PrimaryCatalog, publication: Publication) -> Iterator[Problem]:
+def _report_published_local_tables(source: PrimaryCatalog, publication: Publication) -> Iterator[Problem]:
     local = [name for name in publication.tables if name in source.local and not name.startswith(f"{LAB_SCHEMA}.")]
     if not local:
         return
@@ -129,7 +131,7 @@ def _sends_local_tables(source: PrimaryCatalog, publication: Publication) -> Ite
     yield source.problem("publication", f"{what} {effect}", repair)
 
 
-def _publication_options(source: PrimaryCatalog, publication: Publication) -> Iterator[Problem]:
+def _check_publication_options(source: PrimaryCatalog, publication: Publication) -> Iterator[Problem]:
     subject = f"The publication {publication.name}"
     alter = f"alter publication {publication.name}"
     replicated = [source.tables[name] for name in publication.tables if name in source.tables]
@@ -155,7 +157,7 @@ def _has_generated_column(primary: PrimaryCatalog, table: str) -> bool:
 # Subscriptions
 
 
-def _ignored_tables(stream: ReplicationStream) -> Iterator[Problem]:
+def _report_ignored_tables(stream: ReplicationStream) -> Iterator[Problem]:
     """Report the tables that a subscription does not apply, or has not finished copying.
 
     A subscription drops the rows of a table that was not published when it was last refreshed.
@@ -163,7 +165,7 @@ def _ignored_tables(stream: ReplicationStream) -> Iterator[Problem]:
     source, target, subscription = stream
     publications = [source.publications[name] for name in subscription.publications if name in source.publications]
     expected = _sent_tables(publications) & source.tables.keys()
-    expected.update(_unpublished(source, publications))
+    expected.update(_unpublished_tables(source, publications))
     if ignored := sorted(expected - set(subscription.tables)):
         what = f"The subscription {stream.name} does not apply the rows of {listed(ignored)} from {source.node}."
         refresh = f"alter subscription {stream.name} refresh publication with (copy_data = false)"
@@ -173,7 +175,7 @@ def _ignored_tables(stream: ReplicationStream) -> Iterator[Problem]:
         yield target.problem("stopped", f"{what} Write nothing until it has. If it does not, see the server's log.")
 
 
-def _options(stream: ReplicationStream) -> Iterator[Problem]:
+def _check_subscription_options(stream: ReplicationStream) -> Iterator[Problem]:
     source, target, subscription = stream
     subject = f"The subscription {stream.name}"
     alter = f"alter subscription {stream.name}"
@@ -193,7 +195,7 @@ def _options(stream: ReplicationStream) -> Iterator[Problem]:
         yield target.problem("stopped", f"{subject} from {source.node} is disabled.", f"{alter} enable")
 
 
-def _rights(stream: ReplicationStream) -> Iterator[Problem]:
+def _check_rights(stream: ReplicationStream) -> Iterator[Problem]:
     target, owner = stream.target, stream.subscription.owner
     for missing in target.missing_rights[stream.name]:
         table, actor = target.tables.get(missing.table), missing.actor
@@ -217,7 +219,7 @@ def _rights(stream: ReplicationStream) -> Iterator[Problem]:
             yield target.problem("rights", f"{what} The repair exempts that role from the policies.", repair)
 
 
-def _missing_subscription(source: PrimaryCatalog, target: PrimaryCatalog) -> Iterator[Problem]:
+def _report_missing_subscription(source: PrimaryCatalog, target: PrimaryCatalog) -> Iterator[Problem]:
     what = f"No subscription comes from {source.node}."
     if obstacle := _why_no_new_slot(source, target):
         yield target.problem("subscription", f"{what} {obstacle}")
@@ -245,7 +247,7 @@ def _has_slot(stream: ReplicationStream) -> bool:
     return slot is not None and not slot.lost
 
 
-def _missing_slot(stream: ReplicationStream) -> Iterator[Problem]:
+def _report_missing_slot(stream: ReplicationStream) -> Iterator[Problem]:
     source, target, subscription = stream
     what = f"The slot of the subscription {stream.name} of {target.node} is missing or invalid."
     if obstacle := _why_no_new_slot(source, target):

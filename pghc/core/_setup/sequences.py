@@ -41,7 +41,7 @@ def check_sequences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     for primary in primaries:
         readable = []
         for sequence in primary.sequences:
-            if not _matters(primary, sequence):
+            if not _feeds_replicated_table(primary, sequence):
                 continue
             if grants := _missing_grants(primary, sequence):
                 role = primary.server.role
@@ -52,10 +52,10 @@ def check_sequences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
         for copy in _read_copies(primary, readable):
             copies_by_purpose[_purpose(copy)][primary] = copy
     for copies in copies_by_purpose.values():
-        yield from _judge(list(copies.values()), primaries)
+        yield from _check_copies(list(copies.values()), primaries)
 
 
-def _judge(copies: list[SequenceCopy], primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+def _check_copies(copies: list[SequenceCopy], primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     """Report the copies of one sequence if any two collide. Otherwise report those that will repeat a row's value."""
     collide = any(_collide(one, other) for one, other in combinations(copies, 2))
     for copy in copies:
@@ -63,14 +63,14 @@ def _judge(copies: list[SequenceCopy], primaries: Sequence[PrimaryCatalog]) -> I
         if collide:
             what = f"The sequence {sequence.name} gives out the same values as on another primary."
             advice = "Run the repair of each primary, which gives it its own values."
-            repair = _interleave(copy, place=primaries.index(primary), count=len(primaries))
+            repair = _interleave_sql(copy, place=primaries.index(primary), count=len(primaries))
             yield primary.problem("sequence", f"{what} {advice}", *repair)
         elif copy.taken:
             what = f"The sequence {sequence.name} will give out a value that a row has already."
-            yield primary.problem("sequence", what, _advance(copy, step=abs(sequence.step), remainder=copy.next))
+            yield primary.problem("sequence", what, _advance_sql(copy, step=abs(sequence.step), remainder=copy.next))
 
 
-def _matters(primary: PrimaryCatalog, sequence: SequenceRow) -> bool:
+def _feeds_replicated_table(primary: PrimaryCatalog, sequence: SequenceRow) -> bool:
     """Whether its values can reach a replicated table. One without a column can, as by ``select nextval('ticket')``."""
     if sequence.name in primary.local:
         return False
@@ -85,13 +85,13 @@ def _purpose(copy: SequenceCopy) -> str:
     return copy.sequence.name
 
 
-def _keys(primary: PrimaryCatalog, sequence: SequenceRow) -> list[FilledColumn]:
+def _key_columns(primary: PrimaryCatalog, sequence: SequenceRow) -> list[FilledColumn]:
     return [column for column in sequence.columns if column.is_key and column.table in primary.tables]
 
 
 def _missing_grants(primary: PrimaryCatalog, sequence: SequenceRow) -> list[str]:
     needed: list[SequenceRow | RelationRow] = [sequence]
-    for column in _keys(primary, sequence):
+    for column in _key_columns(primary, sequence):
         needed.append(primary.tables[column.table])
     schemas, names = set(), []
     for relation in needed:
@@ -113,7 +113,7 @@ def _read_copies(primary: PrimaryCatalog, sequences: list[SequenceRow]) -> Itera
 def _state_query(primary: PrimaryCatalog, sequence: SequenceRow) -> str:
     low, high = ("s.next", sequence.maximum) if sequence.step > 0 else (sequence.minimum, "s.next")
     conditions = []
-    for key in _keys(primary, sequence):
+    for key in _key_columns(primary, sequence):
         conditions.append(TAKEN.format(table=key.table, column=key.name, low=low, high=high, step=sequence.step))
     return STATE.format(name=sequence.name, step=sequence.step, taken=" or ".join(conditions) or "false")
 
@@ -128,7 +128,7 @@ def _collide(one: SequenceCopy, other: SequenceCopy) -> bool:
     return (one.next - other.next) % gcd(one.sequence.step, other.sequence.step) == 0
 
 
-def _interleave(copy: SequenceCopy, *, place: int, count: int) -> tuple[str, str]:
+def _interleave_sql(copy: SequenceCopy, *, place: int, count: int) -> tuple[str, str]:
     """The statements that give a primary every ``count``-th value. The second of three gets 2, 5, 8, ..."""
     sequence = copy.sequence
     if sequence.step > 0:  # TRUNCATE ... RESTART IDENTITY returns to the start
@@ -137,10 +137,10 @@ def _interleave(copy: SequenceCopy, *, place: int, count: int) -> tuple[str, str
         change = f"alter sequence {sequence.name} increment by {-count} start with {sequence.maximum - place}"
     if sequence.cycle:
         change += " no cycle"
-    return change, _advance(copy, step=count, remainder=place + 1)
+    return change, _advance_sql(copy, step=count, remainder=place + 1)
 
 
-def _advance(copy: SequenceCopy, *, step: int, remainder: int) -> str:
+def _advance_sql(copy: SequenceCopy, *, step: int, remainder: int) -> str:
     """The statement that moves a sequence beyond all rows, to a value with this remainder."""
     sequence = copy.sequence
     if sequence.step > 0:
@@ -149,7 +149,7 @@ def _advance(copy: SequenceCopy, *, step: int, remainder: int) -> str:
         outermost, aggregate, rounded, beyond = "least", "min", "ceil", remainder % step - 2 * step
     limits = {"minimum": sequence.minimum, "maximum": sequence.maximum}
     ends = ["last_value"]
-    for key in _keys(copy.primary, sequence):
+    for key in _key_columns(copy.primary, sequence):
         ends.append(OUTERMOST.format(aggregate=aggregate, column=key.name, table=key.table, **limits))
     last = f"{outermost}({listed(ends)})"
     name = sequence.name

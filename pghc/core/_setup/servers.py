@@ -103,11 +103,11 @@ def check_servers(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
         for rule in FOR_SERVERS:
             if rule.setting in primary.settings and not rule.fits(primary.settings[rule.setting].value):
                 yield _server_problem(primary, rule)
-        yield from _capacity(primary, links=len(primaries) - 1)
-        yield from _roles(primary)
+        yield from _check_capacity(primary, links=len(primaries) - 1)
+        yield from _check_roles(primary)
 
 
-def _capacity(primary: PrimaryCatalog, links: int) -> Iterator[Problem]:
+def _check_capacity(primary: PrimaryCatalog, links: int) -> Iterator[Problem]:
     """Report limits of workers and slots that are too low for the links. All databases of a server share them."""
     enabled = [subscription for subscription in primary.subscriptions if subscription.enabled]
     workers = primary.server.workers + max(links - len(enabled), 0)
@@ -140,7 +140,7 @@ def _server_problem(primary: PrimaryCatalog, rule: SettingRule) -> Problem:
     return primary.problem(rule.kind, what, change, "select pg_reload_conf()")
 
 
-def _roles(primary: PrimaryCatalog) -> Iterator[Problem]:
+def _check_roles(primary: PrimaryCatalog) -> Iterator[Problem]:
     subscriptions = [subscription for subscription in primary.subscriptions if CHAIN in subscription.tables]
     owners = sorted({subscription.owner for subscription in subscriptions})
     for owner in owners:

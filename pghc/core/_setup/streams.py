@@ -42,7 +42,7 @@ def find_streams(
     no slot anywhere, it comes from the primary that is left over.
     """
     subscriptions = _relevant_subscriptions(target)
-    candidates = {subscription.name: _candidates(target, subscription, sources) for subscription in subscriptions}
+    candidates = {subscription.name: _possible_sources(target, subscription, sources) for subscription in subscriptions}
     assigned = {found[0] for found in candidates.values() if len(found) == 1}
     without_slot = [subscription for subscription in subscriptions if not candidates[subscription.name]]
     for subscription in subscriptions:
@@ -75,14 +75,14 @@ def _relevant_subscriptions(target: PrimaryCatalog) -> list[Subscription]:
     return sorted(relevant, key=lambda one: (CHAIN not in one.tables, not one.enabled, one.oid))
 
 
-def _candidates(
+def _possible_sources(
     target: PrimaryCatalog, subscription: Subscription, sources: Sequence[PrimaryCatalog]
 ) -> list[PrimaryCatalog]:
     """The primaries that a subscription may come from. Where the slot leaves doubt, its address and name decide.
 
     For example, if two primaries have an idle slot of its name, ``from_us_east`` is taken to come from us-east.
     """
-    with_slot = _with_slot(target, subscription, sources)
+    with_slot = _sources_with_slot(target, subscription, sources)
     if len(with_slot) == 1:
         return with_slot
     address = _address(target, subscription)
@@ -95,7 +95,7 @@ def _candidates(
     return at_address or in_name or with_slot
 
 
-def _with_slot(
+def _sources_with_slot(
     target: PrimaryCatalog, subscription: Subscription, sources: Sequence[PrimaryCatalog]
 ) -> list[PrimaryCatalog]:
     """The primaries whose slot this subscription reads. Else those whose slot no other one of ``target`` reads."""
@@ -126,7 +126,7 @@ def check_streams(streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
     """Wait until each stream has passed the point at which its source was when the check began, or has failed."""
     began = time.monotonic()
     while streams:
-        workers = _workers(streams)
+        workers = _read_workers(streams)
         waiting = []
         for stream in streams:
             target, oid = stream.target, stream.subscription.oid
@@ -134,17 +134,17 @@ def check_streams(streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
             if not worker or _has_caught_up(stream, worker):
                 continue
             if worker.errors > target.errors_at_start.get(oid, 0):
-                yield _stopped(stream, worker, "fails")
+                yield _stopped_stream_problem(stream, worker, "fails")
             elif time.monotonic() - began < target.timeout:
                 waiting.append(stream)
             else:
-                yield _late(stream, worker)
+                yield _late_stream_problem(stream, worker)
         streams = waiting
         if streams:
             time.sleep(POLL_SECONDS)  # a worker sends no notification
 
 
-def _workers(streams: Sequence[ReplicationStream]) -> dict[PrimaryCatalog, dict[int, WorkerRow]]:
+def _read_workers(streams: Sequence[ReplicationStream]) -> dict[PrimaryCatalog, dict[int, WorkerRow]]:
     workers = {}
     for stream in streams:
         if stream.target not in workers:
@@ -167,10 +167,10 @@ def _slot_is_read(stream: ReplicationStream) -> bool:
     return any(slot.name == name and slot.active for slot in stream.source.read_again(Slot))
 
 
-def _late(stream: ReplicationStream, worker: WorkerRow) -> Problem:
+def _late_stream_problem(stream: ReplicationStream, worker: WorkerRow) -> Problem:
     source, target, _ = stream
     if not worker.received:
-        return _stopped(stream, worker, f"has received nothing within {target.timeout:g} s")
+        return _stopped_stream_problem(stream, worker, f"has received nothing within {target.timeout:g} s")
     if _slot_is_read(stream):
         what = f"The subscription {stream.name} has not caught up with {source.node} within {target.timeout:g} s."
         advice = "It lags, or waits for a lock or another link. Repair the other links, and check again."
@@ -180,7 +180,7 @@ def _late(stream: ReplicationStream, worker: WorkerRow) -> Problem:
     return target.problem("stopped", f"{what} {advice}")
 
 
-def _stopped(stream: ReplicationStream, worker: WorkerRow, state: str) -> Problem:
+def _stopped_stream_problem(stream: ReplicationStream, worker: WorkerRow, state: str) -> Problem:
     rows = stream.target.ask_if_allowed(LOG)
     log = bytes.fromhex(rows[0]["bytes"]).decode(errors="replace") if rows else ""
     if error := _last_error(log, stream.subscription):

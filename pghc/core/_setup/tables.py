@@ -36,11 +36,11 @@ def check_chain(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
         if not any(key.columns == ["zk_id"] and key.can_identify for key in primary.keys[CHAIN]):
             what = "The table chain has no key on zk_id alone. Two transactions can commit with one number."
             yield primary.problem("chain", what, f"alter table {CHAIN} add unique (zk_id)")
-        yield from _order_trigger(primary)
-        yield from _primary_id(primary, first_with_id)
+        yield from _check_order_trigger(primary)
+        yield from _check_primary_id(primary, first_with_id)
 
 
-def _order_trigger(primary: PrimaryCatalog) -> Iterator[Problem]:
+def _check_order_trigger(primary: PrimaryCatalog) -> Iterator[Problem]:
     expected = order_trigger()
     enable = f"alter table {CHAIN} enable always trigger {ORDER_TRIGGER}"
     effect = "Transactions can arrive out of order."
@@ -57,7 +57,7 @@ def _words(code: str) -> list[str]:
     return without_comments(code).split()
 
 
-def _primary_id(primary: PrimaryCatalog, first_with_id: dict[str, str]) -> Iterator[Problem]:
+def _check_primary_id(primary: PrimaryCatalog, first_with_id: dict[str, str]) -> Iterator[Problem]:
     """Report a primary that has no id, or that of an earlier one. Otherwise add it to ``first_with_id``."""
     comment = primary.server.comment or ""
     new_id = f"comment on table {CHAIN} is 'pghc primary {uuid.uuid4()}'"
@@ -74,19 +74,19 @@ def _primary_id(primary: PrimaryCatalog, first_with_id: dict[str, str]) -> Itera
 
 
 def check_tables(primary: PrimaryCatalog, local: Collection[str]) -> Iterator[Problem]:
-    yield from _unreplicated(primary, local)
+    yield from _report_unreplicated(primary, local)
     published = set()
     for publication in primary.publications.values():
         published.update(publication.tables)
     for name, table in primary.tables.items():
         if table.kind == RelationKind.TABLE or name in published:  # otherwise only its partitions replicate
-            yield from _replica_identity(primary, table)
-        yield from _triggers(primary, name)
+            yield from _check_replica_identity(primary, table)
+        yield from _check_triggers(primary, name)
     for name in primary.relations:
-        yield from _foreign_keys(primary, name)
+        yield from _check_foreign_keys(primary, name)
 
 
-def _unreplicated(primary: PrimaryCatalog, local: Collection[str]) -> Iterator[Problem]:
+def _report_unreplicated(primary: PrimaryCatalog, local: Collection[str]) -> Iterator[Problem]:
     for name, relation in primary.relations.items():
         if name in primary.local:
             continue
@@ -101,7 +101,7 @@ def _unreplicated(primary: PrimaryCatalog, local: Collection[str]) -> Iterator[P
         yield primary.problem("unreplicated", what)
 
 
-def _triggers(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
+def _check_triggers(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
     for trigger in primary.triggers[table]:
         if trigger.fires_for_replicated_rows and (table, trigger.name) != (CHAIN, ORDER_TRIGGER):
             what = f"The trigger {trigger.name} of {table} fires for replicated rows. Its writes stay on one primary."
@@ -109,7 +109,7 @@ def _triggers(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
             yield primary.problem("trigger", what, f"alter table {table} {action} trigger {trigger.name}")
 
 
-def _foreign_keys(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
+def _check_foreign_keys(primary: PrimaryCatalog, table: str) -> Iterator[Problem]:
     for constraint in primary.constraints[table]:
         if constraint.target and (table in primary.local) != (constraint.target in primary.local):
             what = f"The foreign key {constraint.name} of {table} joins a local table and a replicated one."
@@ -129,7 +129,7 @@ def identity_of(primary: PrimaryCatalog, table: RelationRow) -> KeyRow | None:
     return None
 
 
-def _replica_identity(primary: PrimaryCatalog, table: RelationRow) -> Iterator[Problem]:
+def _check_replica_identity(primary: PrimaryCatalog, table: RelationRow) -> Iterator[Problem]:
     why = _why_rows_are_not_found(primary, table)
     if not why:
         return

@@ -82,7 +82,7 @@ def premises_of(surveys: Sequence[Survey], groups: Sequence[Collection[str]]) ->
         Premise(Assumed.CLIENTS, tuple(f"{name} at CLIENT {client}" for name, client in reach.unknown_clients.items())),
         Premise(Assumed.REFUSAL, (reach.error,) if reach.error else ()),
         Premise(Assumed.LATER_WARNINGS, tuple(warning.name for warning in survey.suspicions)),
-        Premise(Assumed.KEYS, tuple(_uncontested(keys, surveys))),
+        Premise(Assumed.KEYS, tuple(_uncontested_keys(keys, surveys))),
         Premise(Assumed.TABLES, tuple(sorted(evidence.schema.tables.keys() - written))),
         Premise(Assumed.IGNORED, tuple(sorted(map(str, survey.ignored)))),
         Premise(Assumed.LEFT_OUT, evidence.left_out),
@@ -108,7 +108,7 @@ def _chosen_keys(survey: Survey) -> dict[str, set[tuple[str, ...]]]:
     return keys
 
 
-def _uncontested(keys: Mapping[str, set[tuple[str, ...]]], surveys: Sequence[Survey]) -> Iterator[str]:
+def _uncontested_keys(keys: Mapping[str, set[tuple[str, ...]]], surveys: Sequence[Survey]) -> Iterator[str]:
     """The unique keys to which no two transactions of a run have given the same value."""
     contested = set()
     for check in chain.from_iterable(survey.checks for survey in surveys):

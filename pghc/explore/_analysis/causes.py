@@ -69,10 +69,10 @@ def causes_of(
     def place(cause: RootCause) -> tuple[int, ...]:
         return not cause.is_open, cause.is_time_stamp, rank(cause.findings["marked"]), rank(cause.findings["plain"])
 
-    return sorted((_cause(group, surveys, operations) for group in _grouped(conflicts)), key=place)
+    return sorted((_cause(group, surveys, operations) for group in _group_by_cause(conflicts)), key=place)
 
 
-def _grouped(conflicts: Sequence[GroupConflict]) -> list[list[GroupConflict]]:
+def _group_by_cause(conflicts: Sequence[GroupConflict]) -> list[list[GroupConflict]]:
     """The conflicts of each cause. Where order has cured a subject in some groups only, the others are its cause."""
     remaining = {conflict.topic for conflict in conflicts if conflict.remains}
     by_topic: dict[Hashable, list[GroupConflict]] = {}
@@ -83,11 +83,11 @@ def _grouped(conflicts: Sequence[GroupConflict]) -> list[list[GroupConflict]]:
     groups: dict[Hashable, list[GroupConflict]] = {}
     for same in by_topic.values():
         first = same[0]
-        groups.setdefault((first.kind, first.remains, first.entry, _kinship(same)), []).extend(same)
+        groups.setdefault((first.kind, first.remains, first.entry, _cause_key(same)), []).extend(same)
     return list(groups.values())
 
 
-def _kinship(conflicts: Sequence[GroupConflict]) -> Hashable:
+def _cause_key(conflicts: Sequence[GroupConflict]) -> Hashable:
     """A key shared by the subjects of one cause, such as two columns that are always written together."""
     kind, subject = conflicts[0].topic
     groups = frozenset(conflict.outcome.trial.names for conflict in conflicts)

@@ -6,14 +6,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, combinations
 from typing import Literal, NamedTuple
 
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._checker.outcome import GroupOutcome, Witness
 from pghc.explore._checker.serializability import RunVerdict, explains, with_same_end
 from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly, Variant, rank
 from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.history import PlayedRun
 from pghc.explore._model.products import POSTGRES
-from pghc.explore._model.rows import only
+from pghc.explore._model.rows import only_tables
 from pghc.explore._model.schedule import Step
 
 
@@ -43,11 +43,11 @@ class Counterexample(NamedTuple):
         return "after other states" if explains(self.equivalent, seen) else "before another end"
 
 
-def of_group(outcome: GroupOutcome, delivery: str) -> Counterexample | None:
+def counterexample_of(outcome: GroupOutcome, delivery: str) -> Counterexample | None:
     """The shortest counterexample for the group's finding under this kind of delivery."""
     admits, finding = outcome.trial.deliveries[delivery], outcome.findings[delivery]
     verdicts = [verdict for verdict in outcome.check.verdicts if verdict.finding == finding and verdict.occurs(admits)]
-    return _shortest(outcome.trial, verdicts)
+    return _shortest_counterexample(outcome.trial, verdicts)
 
 
 def most_telling(
@@ -59,7 +59,7 @@ def most_telling(
     best = [candidate for candidate, place in zip(candidates, places, strict=True) if place == first_place]
     trial = best[0][0].trial
     witnesses = [witness for outcome, witness in best if outcome.trial is trial]
-    example = _shortest(trial, [witness.verdict for witness in witnesses])
+    example = _shortest_counterexample(trial, [witness.verdict for witness in witnesses])
     if example is None:
         return trial, witnesses[0].anomaly, None
     shown = [witness.anomaly for witness in witnesses if witness.verdict is example.verdict]
@@ -79,7 +79,9 @@ def _mildness(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
     if anomaly.kind not in (AnomalyKind.STALE_READ, AnomalyKind.READER):
         return severity
     table, run = [str(anomaly.subject)], verdict.run
-    has_right_table = any(only(table, serial.ends[0]) == only(table, run.ends[0]) for serial in verdict.serial)
+    has_right_table = any(
+        only_tables(table, serial.ends[0]) == only_tables(table, run.ends[0]) for serial in verdict.serial
+    )
     suspects = {other.anomaly.topic for other in outcome.witnesses(lambda _: True) if other.position == position}
     has_right_answers = any(serial.answers == run.answers for serial in verdict.serial)
     return *severity, has_right_table, len(suspects) > 1, has_right_answers
@@ -97,24 +99,24 @@ def _difficulty(outcome: GroupOutcome, witness: Witness) -> tuple[int, ...]:
     return is_only_a_time, *start, len(names), not run.schedule.is_causal, writes, sum(map(len, names))
 
 
-def _shortest(trial: PlayedGroup, verdicts: Iterable[RunVerdict]) -> Counterexample | None:
+def _shortest_counterexample(trial: PlayedGroup, verdicts: Iterable[RunVerdict]) -> Counterexample | None:
     examples = []
     for verdict in verdicts:
         if not verdict.is_counterexample:
             continue
-        for needed, wrong in _ways(verdict):
+        for needed, wrong in _ways_to_show(verdict):
             examples.append(Counterexample(trial, verdict, verdict.run.schedule.past([*needed, *wrong]), wrong))
     return min(examples, key=lambda example: (len(example.steps), not _shows_a_dropped_write(example)), default=None)
 
 
-def _ways(verdict: RunVerdict) -> Iterator[tuple[list[Step], list[Step]]]:
+def _ways_to_show(verdict: RunVerdict) -> Iterator[tuple[list[Step], list[Step]]]:
     """Each way to show the finding: further steps that it needs, and the steps after which it shows."""
     run, schedule = verdict.run, verdict.run.schedule
     last_steps = [Step(region, order[-1]) for region, order in enumerate(schedule.orders)]
     if run.blocked:
         yield [], [run.blocked]
     elif verdict.finding == "differ":
-        states = {step: without(verdict.ignored, verdict.raw.states[step]) for step in last_steps}
+        states = {step: net_without(verdict.ignored, verdict.raw.states[step]) for step in last_steps}
         for one, other in combinations(last_steps, 2):
             if states[one] != states[other]:
                 yield [], [one, other]

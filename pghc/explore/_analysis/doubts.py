@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from pghc.explore._analysis.assumptions import Assumed, Premise
 from pghc.explore._analysis.conflicts import GroupConflict
 from pghc.explore._analysis.unrun_writes import unrun_writes
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._checker.survey import Survey
 from pghc.explore._checker.warnings.behaviour import Behaviour
 from pghc.explore._input.accept import AcceptLine, name_for_operation
@@ -32,9 +32,9 @@ def doubts_of(
     survey = surveys[0]
     writers = {}
     for behaviour in survey.behaviours:
-        if tables := _altered(behaviour, survey.ignored):
+        if tables := _altered_tables(behaviour, survey.ignored):
             writers[behaviour.name] = tables
-    yield from _limits(survey, writers, accepted)
+    yield from _limit_doubts(survey, writers, accepted)
     for behaviour in survey.behaviours:
         yield from _writes_that_never_ran(survey, behaviour, writers)
         if behaviour.name in readers:
@@ -51,7 +51,7 @@ def name_of(doubt: Premise) -> str:
     return name_for_operation(ACCEPTABLE[doubt.kind], doubt.target, doubt.operations[0])
 
 
-def accepting(doubt: Premise, entries: Iterable[AcceptLine]) -> AcceptLine | None:
+def accepting_entry(doubt: Premise, entries: Iterable[AcceptLine]) -> AcceptLine | None:
     """The first entry that has the doubt's kind of write, its target and its operation."""
     if doubt.kind not in ACCEPTABLE:
         return None
@@ -65,7 +65,7 @@ def _doubt(kind: Assumed, name: str, tables: Iterable[str], others: Iterable[str
     return Premise(kind, tuple(sorted(tables)), tuple((name, other) for other in others))
 
 
-def _limits(survey: Survey, writers: Collection[str], accepted: Sequence[GroupConflict]) -> Iterator[Premise]:
+def _limit_doubts(survey: Survey, writers: Collection[str], accepted: Sequence[GroupConflict]) -> Iterator[Premise]:
     """The doubts about limits that may lie beyond the search.
 
     A limit would show as a stale read. So only a user who has accepted that of this pair and table is not told.
@@ -103,11 +103,11 @@ def plain_readers(survey: Survey) -> set[str]:
         sign = Sign.DOES_NOTHING if behaviour.transaction.statements else Sign.NEVER_MATTERS
         if signs.get(behaviour.name) is not sign or not behaviour.reads:
             continue
-        if behaviour.targets <= _altered(behaviour) and not any(unrun_writes(behaviour, survey.evidence.schema)):
+        if behaviour.targets <= _altered_tables(behaviour) and not any(unrun_writes(behaviour, survey.evidence.schema)):
             readers.add(behaviour.name)
     return readers
 
 
-def _altered(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]:
+def _altered_tables(behaviour: Behaviour, ignored: Collection[Column] = ()) -> set[str]:
     """The tables in which the transaction has changed a value."""
-    return set[str]().union(*(tables_in(without(ignored, effect.changes)) for effect in behaviour.effects))
+    return set[str]().union(*(tables_in(net_without(ignored, effect.changes)) for effect in behaviour.effects))

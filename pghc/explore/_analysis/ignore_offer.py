@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from itertools import chain
 
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._checker.serializability import Check
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model import sql_text
@@ -47,7 +47,7 @@ def _looks_like_bookkeeping(column: Column, checks: Sequence[Check], operations:
             for run in check.serial:
                 effect = run.effects[number]
                 own.update(new for _, new in _changes(column, effect))
-                if own and (without([column], effect.changes) or effect.reads.tables - {column.table}):
+                if own and (net_without([column], effect.changes) or effect.reads.tables - {column.table}):
                     writers.add(name)
             if len(own) > 1:  # it builds on what another transaction has written, as a counter does
                 return False
@@ -68,7 +68,7 @@ def _is_in_a_condition(column: Column, survey: Survey) -> bool:
     }  # or in a trigger
     for statement in set[str]().union(*(behaviour.sql for behaviour in survey.behaviours)):
         words = sql_text.words(statement)
-        if word in words and names & words and word in sql_text.deciding(statement):
+        if word in words and names & words and word in sql_text.deciding_words(statement):
             return True
     return False
 

@@ -14,7 +14,7 @@ from pghc.explore._analysis.conflicts import GroupConflict
 from pghc.explore._checker.outcome import GroupOutcome
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.anomaly import Topic
-from pghc.explore._model.groups import Groups, joined
+from pghc.explore._model.groups import Groups, join_groups
 from pghc.explore._model.usage import Usage
 from pghc.explore._model.warning import Caveat, Sign, WarningKind
 
@@ -39,14 +39,14 @@ def groups_for(outcomes: Iterable[GroupOutcome], accepted: Sequence[GroupConflic
     excused: dict[GroupOutcome, set[Topic]] = {}
     for outcome in sorted(outcomes, key=lambda outcome: len(outcome.trial.names)):
         if not outcome.collisions:
-            incurable = _remaining(outcome, [set(outcome.trial.names)])
+            incurable = _remaining_topics(outcome, [set(outcome.trial.names)])
             excused[outcome] = incurable | {conflict.topic for conflict in accepted if conflict.is_part_of(outcome)}
     is_proven = False
     while not is_proven:  # more order can turn a wait into a stop, so the last pass checks the final plan
         is_proven = True
         for outcome, topics in excused.items():
-            if _remaining(outcome, groups) - topics:
-                groups = joined(groups, least_order(outcome, groups, topics))
+            if _remaining_topics(outcome, groups) - topics:
+                groups = join_groups(groups, least_order(outcome, groups, topics))
                 is_proven = False
     return list(groups)
 
@@ -56,12 +56,12 @@ def least_order(outcome: GroupOutcome, groups: Groups = (), excused: Collection[
     names = list(dict.fromkeys(outcome.trial.names))
     for count in range(1, len(names) + 1):
         for chosen in combinations(names, count):
-            if _remaining(outcome, joined(groups, chosen)).issubset(excused):
+            if _remaining_topics(outcome, join_groups(groups, chosen)).issubset(excused):
                 return chosen
     return ()
 
 
-def held_back(warning: Caveat, survey: Survey) -> set[str]:
+def operations_held_back(warning: Caveat, survey: Survey) -> set[str]:
     """The operations that can meet a warning's tables, and so may have a hidden conflict."""
     kind, subject, usage = warning.kind, warning.subject, survey.usage
     if kind.is_local:
@@ -84,7 +84,7 @@ def held_back(warning: Caveat, survey: Survey) -> set[str]:
     return {subject} | {name for name in usage if own.meets(usage[name])}
 
 
-def _remaining(outcome: GroupOutcome, groups: Groups) -> set[Topic]:
+def _remaining_topics(outcome: GroupOutcome, groups: Groups) -> set[Topic]:
     """The topics of the anomalies that remain if each group has an order of its own."""
     ordered_together = []
     for group in groups:

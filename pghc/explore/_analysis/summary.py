@@ -9,13 +9,13 @@ from itertools import chain
 from pghc.explore._analysis.assumptions import Premise, premises_of
 from pghc.explore._analysis.causes import RootCause, causes_of
 from pghc.explore._analysis.conflicts import conflicts_of, is_within
-from pghc.explore._analysis.doubts import ACCEPTABLE, accepting, doubts_of, plain_readers
-from pghc.explore._analysis.plan import Routing, groups_for, held_back
+from pghc.explore._analysis.doubts import ACCEPTABLE, accepting_entry, doubts_of, plain_readers
+from pghc.explore._analysis.plan import Routing, groups_for, operations_held_back
 from pghc.explore._checker.group_result import GroupResult
 from pghc.explore._checker.survey import Survey
 from pghc.explore._input.accept import AcceptLine, entry_of
 from pghc.explore._model.anomaly import AnomalyKind
-from pghc.explore._model.groups import Groups, joined, share_a_group
+from pghc.explore._model.groups import Groups, join_groups, share_a_group
 from pghc.explore._model.values import Column
 from pghc.explore._model.warning import Caveat, WarningKind
 
@@ -66,7 +66,7 @@ class Summary:
         for warning in self.open_warnings:
             is_of_a_reader = warning.kind is WarningKind.UNTESTED and warning.subject in self._readers
             if free and not is_of_a_reader:
-                concerned.update(held_back(warning, self.surveys[0]))
+                concerned.update(operations_held_back(warning, self.surveys[0]))
         names = [*(cause.name for cause in self.incurable), *(warning.name for warning in self.open_warnings)]
         return Routing(
             anywhere=self._in_order(free - concerned),
@@ -101,7 +101,7 @@ class Summary:
             # One run shall show all that there is to accept, so another doubt hides none of those
             so_far = by_findings if doubt.kind in ACCEPTABLE else groups
             if reason.pairs and not share_a_group(so_far, reason.operations):
-                groups = joined(groups, reason.operations)
+                groups = join_groups(groups, reason.operations)
                 reasons.append(reason)
         if reasons:  # more order can turn a wait into a stop
             groups = groups_for(self.outcomes, self._accepted_conflicts, groups)
@@ -112,7 +112,7 @@ class Summary:
         """The writes that never ran, and that make no group because the user has accepted them."""
         accepted = {}
         for doubt in self._doubts:
-            if entry := accepting(doubt, self.entries):
+            if entry := accepting_entry(doubt, self.entries):
                 accepted[doubt] = entry
         return accepted
 

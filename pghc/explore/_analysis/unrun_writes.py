@@ -30,18 +30,20 @@ def unrun_writes(behaviour: Behaviour, schema: Schema) -> Iterator[tuple[Written
         verbs = {other.verb for other in writes if destinations[other] & tables}
         is_updated = verbs != {"inserts into", "deletes from"}  # a foreign key may update, too
         if tables and write.verb not in _verbs_seen(behaviour, tables, is_updated=is_updated):
-            unrun[write._replace(schema="")] = _used(write, schema)
+            unrun[write._replace(schema="")] = _tables_behind(write, schema)
     yield from unrun.items()
 
 
 def _writes_in_sql(behaviour: Behaviour, schema: Schema) -> list[WrittenTable]:
-    targets = set(map(sql_text.bare, behaviour.targets))
+    targets = set(map(sql_text.bare_name, behaviour.targets))
     on_writes = [schema.definitions.get(sql_text.on_write(table), "") for table in behaviour.targets]
-    of_other_events = sql_text.reached(on_writes, schema.definitions) - _triggered(behaviour, schema)
+    of_other_events = sql_text.reachable_statements(on_writes, schema.definitions) - _trigger_statements(
+        behaviour, schema
+    )
     texts = list(behaviour.transaction.writing_texts)
     for text in behaviour.transaction.texts:
         texts += [schema.definitions.get(function, "") for function in sql_text.calls(text)]
-    in_function = sql_text.reached(texts, schema.definitions)
+    in_function = sql_text.reachable_statements(texts, schema.definitions)
     writes = []
     for statement in sorted(behaviour.sql | in_function):
         for write in sql_text.branches(statement):
@@ -59,20 +61,20 @@ def _destinations(write: WrittenTable, writes: Iterable[WrittenTable], targets: 
         named = {other.schema for other in writes if (other.verb, other.table) == (write.verb, write.table)}
         schemas = {name for name in namesakes if name not in named and namesakes[name] & targets} or set(namesakes)
     tables = set[str]().union(*(namesakes[name] for name in schemas))
-    return tables or _used(write, schema)  # the writes of a view's triggers and rules are judged by themselves
+    return tables or _tables_behind(write, schema)  # the writes of a view's triggers and rules are judged by themselves
 
 
-def _used(write: WrittenTable, schema: Schema) -> set[str]:
+def _tables_behind(write: WrittenTable, schema: Schema) -> set[str]:
     return schema.tables_among(write.tables(schema.definitions))
 
 
-def _triggered(behaviour: Behaviour, schema: Schema) -> set[str]:
+def _trigger_statements(behaviour: Behaviour, schema: Schema) -> set[str]:
     """The statements of the triggers that it has fired, unless they also serve other events, by TG_OP."""
     statements: set[str] = set()
     for table in behaviour.targets:
         for verb in _verbs_seen(behaviour, {table}, is_updated=True):
             for function in schema.definitions.get(sql_text.on_event(verb, table), "").split(";"):
-                code = sql_text.reached([function], schema.definitions)
+                code = sql_text.reachable_statements([function], schema.definitions)
                 if "tg_op" not in sql_text.all_words(code):
                     statements |= code
     return statements

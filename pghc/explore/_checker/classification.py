@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import chain, combinations, permutations
 
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._checker.serializability import RunVerdict
 from pghc.explore._model.anomaly import AnomalyKind, RunAnomaly, Variant
 from pghc.explore._model.history import Effect, PlayedRun, Refusal
@@ -19,7 +19,7 @@ def anomalies_of(verdict: RunVerdict) -> list[RunAnomaly]:
     """The most evident anomalies of a run, which may hide others. Empty if no rule fits."""
     if not verdict.is_counterexample:
         return list(verdict.doubts)
-    at_the_end = [_unlogged, _spoiled_columns, _replaced_rows, _differing_rows, _orphans, _claims, _stale_reads]
+    at_the_end = [_unlogged_writes, _spoiled_columns, _replaced_rows, _differing_rows, _orphans, _claims, _stale_reads]
     rules = [_misled_readers, _missed_rows] if verdict.finding == "reader" else at_the_end
     for rule in [_refusals, *rules]:
         if found := list(dict.fromkeys(rule(verdict))):
@@ -62,7 +62,7 @@ def _of_refusal(run: PlayedRun, step: Step, refusal: Refusal, of_a_conflict: Var
     return RunAnomaly(kind, refusal.table, of_a_conflict)
 
 
-def _unlogged(verdict: RunVerdict) -> Iterator[RunAnomaly]:
+def _unlogged_writes(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     """Find the unlogged tables in which the regions differ. No other region ever sees a write to such a table."""
     for table in _differing_tables(verdict):
         if not table.is_logged:
@@ -78,10 +78,10 @@ def _spoiled_columns(verdict: RunVerdict) -> Iterator[RunAnomaly]:
             if column in verdict.ignored or not _is_spoiled(verdict, identity, name):
                 continue
             writer = one if name in mine.columns else other
-            variant = _nature(verdict, writer, identity, name)
+            variant = _variant_of_write(verdict, writer, identity, name)
             if name in mine.columns and name in theirs.columns:
                 if variant is Variant.PLAIN:
-                    variant = _nature(verdict, other, identity, name)
+                    variant = _variant_of_write(verdict, other, identity, name)
                 yield _of_column(AnomalyKind.COLUMN, column, variant)
             else:
                 undoing = theirs if writer == one else mine
@@ -138,7 +138,7 @@ def _claims(verdict: RunVerdict) -> Iterator[RunAnomaly]:
         for name in [name for name in mine.columns if name in theirs.columns]:
             for transaction in (one, other):
                 if len(_serial_values(verdict, transaction, identity, name)) > 1:
-                    is_counter = _nature(verdict, transaction, identity, name) is Variant.COUNTER
+                    is_counter = _variant_of_write(verdict, transaction, identity, name) is Variant.COUNTER
                     variant = Variant.COUNTER if is_counter else Variant.CLAIM
                     yield _of_column(AnomalyKind.COLUMN, Column(identity.table.name, name), variant)
 
@@ -154,7 +154,7 @@ def _stale_reads(verdict: RunVerdict) -> Iterator[RunAnomaly]:
             continue
         informed = [serial for serial in verdict.serial if writer in serial.schedule.seen_by(reader)]
         if all(serial.effects[reader].result != run.effects[reader].result for serial in informed):
-            for table in sorted(_changed(run.effects[writer]) & run.effects[reader].searched):
+            for table in sorted(_changed_tables(run.effects[writer]) & run.effects[reader].searched):
                 yield RunAnomaly(AnomalyKind.STALE_READ, table)
 
 
@@ -169,12 +169,12 @@ def _misled_readers(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     for later, effect in effects.items():
         for earlier in schedule.seen_by(later):
             if any(order.index(later) < order.index(earlier) for order in schedule.orders):
-                written = _changed(effects[earlier])
+                written = _changed_tables(effects[earlier])
                 overtaken |= (written & (effect.reads.tables | effect.writes)) or written
                 needed |= written & effect.searched
     missed: set[str] = set()  # by a concurrent transaction, which must then come first
     for writer, reader in permutations(effects.values(), 2):
-        missed |= _changed(writer) & reader.reads.tables
+        missed |= _changed_tables(writer) & reader.reads.tables
     for table in sorted(needed or overtaken or missed):
         formerly = () if table in overtaken else tuple(sorted(overtaken))
         yield RunAnomaly(
@@ -188,7 +188,7 @@ def _missed_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
     For example, an update of all open purchases misses a new one, which a reader has already seen.
     """
     for writer, reader in permutations(verdict.run.effects.values(), 2):
-        for table in sorted(_changed(writer) & reader.searched):
+        for table in sorted(_changed_tables(writer) & reader.searched):
             yield RunAnomaly(AnomalyKind.READER, table, Variant.CONCURRENT, formerly=(None,))
 
 
@@ -233,7 +233,7 @@ def _serial_values(verdict: RunVerdict, transaction: int, identity: TableRow, co
     return {(update.new.cells[column],) if update else () for update in updates}
 
 
-def _nature(verdict: RunVerdict, transaction: int, identity: TableRow, column: str) -> Variant:
+def _variant_of_write(verdict: RunVerdict, transaction: int, identity: TableRow, column: str) -> Variant:
     """Classify the transaction's write of a cell as the present time, a counter or a plain value."""
     values = list(chain.from_iterable(_serial_values(verdict, transaction, identity, column)))
     if any(map(is_present_time, values)):
@@ -244,11 +244,11 @@ def _nature(verdict: RunVerdict, transaction: int, identity: TableRow, column: s
 
 
 def _differing_tables(verdict: RunVerdict) -> list[Table]:
-    ends = [without(verdict.ignored, end) for end in verdict.raw.ends]
+    ends = [net_without(verdict.ignored, end) for end in verdict.raw.ends]
     disputed = frozenset.union(*ends) - frozenset.intersection(*ends)
     return sorted({row.table for row, _ in disputed}, key=lambda table: table.name)
 
 
-def _changed(effect: Effect) -> set[str]:
+def _changed_tables(effect: Effect) -> set[str]:
     """The tables in which the transaction has changed a value that is compared."""
     return tables_in(net(effect.changes))

@@ -43,7 +43,7 @@ class Dependencies:
             for effect in effects:
                 replaced.update(row.identity for row in effect.removed)
             apart = self._tables_without_meeting(writer, reader)
-            for row in _changed(self._serial, writer):
+            for row in _changed_rows(self._serial, writer):
                 table = row.table.name
                 is_scanned = table not in apart and any(effect.reads.may_include(table) for effect in effects)
                 if is_scanned or row in replaced:
@@ -55,13 +55,13 @@ class Dependencies:
         if not self._watched:
             return set()
         tables = set(self._watched[0].effects[reader].reads.watched)
-        theirs = _changed(self._watched, writer)
+        theirs = _changed_rows(self._watched, writer)
         for run in self._watched:
             tables -= {row.table.name for row in run.effects[reader].reads.rows if row.identity in theirs}
         return tables
 
 
-def _changed(runs: Sequence[PlayedRun], transaction: int) -> set[TableRow]:
+def _changed_rows(runs: Sequence[PlayedRun], transaction: int) -> set[TableRow]:
     """The identities of the rows that the transaction changes. An update of only ignored columns does not count."""
     rows: set[TableRow] = set()
     for run in runs:

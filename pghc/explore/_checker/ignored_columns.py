@@ -21,15 +21,15 @@ from pghc.explore._model.times_and_uuids import MILLISECOND, SECOND, ParsedTime,
 from pghc.explore._model.values import IGNORED, AnswerField, Column, Field, Ignored, Value, text_in
 
 
-def hidden(ignored: Collection[Column], where: Field, value: Value) -> Value:
+def hide_if_ignored(ignored: Collection[Column], where: Field, value: Value) -> Value:
     """The value, or `IGNORED` if its field is an ignored column or shows one."""
     column = where if isinstance(where, Column) else where.origin
     return IGNORED if column in ignored else value
 
 
-def without(ignored: Collection[Column], changes: Iterable[Change]) -> State:
+def net_without(ignored: Collection[Column], changes: Iterable[Change]) -> State:
     """What the changes add up to, apart from the ignored columns."""
-    return net((row.rewritten(partial(hidden, ignored)), count) for row, count in changes)
+    return net((row.rewritten(partial(hide_if_ignored, ignored)), count) for row, count in changes)
 
 
 class Mask:
@@ -62,7 +62,7 @@ class Mask:
                     names[column in ignored].add(_spelling(column.name))
                     values[column in ignored].update(_telling_parts(value))
         for value, count in only_inserted.items():
-            values[True].update(_telling_parts(value) if count == 1 else map(_meaning, stamps_in(value)))
+            values[True].update(_telling_parts(value) if count == 1 else map(_stamp_key, stamps_in(value)))
         self._names = names[True] - names[False]
         self._values = values[True] - values[False]
         self._own_clocks = set(self._fields_with_own_clock(effects))
@@ -72,12 +72,13 @@ class Mask:
         if not self._ignored:
             return run
         effects = {
-            number: replace(effect, answer=self._merged(effect.answer)) for number, effect in run.effects.items()
+            number: replace(effect, answer=self._merge_ignored_pieces(effect.answer))
+            for number, effect in run.effects.items()
         }
-        return replace(run, effects=effects).rewritten(self._value)
+        return replace(run, effects=effects).rewritten(self._mask_value)
 
-    def _value(self, where: Field, value: Value) -> Value:
-        value = hidden(self._ignored, where, value)
+    def _mask_value(self, where: Field, value: Value) -> Value:
+        value = hide_if_ignored(self._ignored, where, value)
         if isinstance(where, Column) or where.origin:
             return value
         if value in self._values and not stamps_in(value):
@@ -86,7 +87,7 @@ class Mask:
 
     def _is_copy(self, where: AnswerField, stamp: Stamp) -> bool:
         is_coincidence = _is_whole_second(stamp) and where in self._own_clocks
-        return _meaning(stamp) in self._values and not is_coincidence
+        return _stamp_key(stamp) in self._values and not is_coincidence
 
     def _fields_with_own_clock(self, effects: Iterable[Effect]) -> Iterator[AnswerField]:
         """The fields of answers that take their time from a clock, and not from an ignored column.
@@ -96,10 +97,10 @@ class Mask:
         for effect in effects:
             for where, value in effect.answer.fields():
                 for moment in filter(_is_whole_second, stamps_in(value)):
-                    if is_during(effect.clock, moment, moment.tick) and _meaning(moment) not in self._values:
+                    if is_during(effect.clock, moment, moment.tick) and _stamp_key(moment) not in self._values:
                         yield where
 
-    def _merged(self, answer: Answer) -> Answer:
+    def _merge_ignored_pieces(self, answer: Answer) -> Answer:
         """The answer with one piece in place of all pieces of an ignored field, so that null is like any text."""
         if answer.form is not AnswerForm.VALUE:
             return answer
@@ -121,11 +122,11 @@ def _spelling(name: str) -> str:
 
 def _telling_parts(value: Value) -> list[str | int]:
     """The parts of a value that an answer will not have by coincidence, as it may have the number 1."""
-    parts = [_meaning(stamp) for stamp in stamps_in(value)]
+    parts = [_stamp_key(stamp) for stamp in stamps_in(value)]
     return [*parts, text_in(value)] if len(text_in(value)) >= SHORTEST_RANDOM else parts
 
 
-def _meaning(stamp: Stamp) -> str | int:
+def _stamp_key(stamp: Stamp) -> str | int:
     """A UUID, or a time in milliseconds. JSON writes a time in other ways than Postgres does."""
     return stamp.text.lower() if isinstance(stamp, Uuid) else stamp.at // MILLISECOND
 

@@ -38,7 +38,7 @@ class Cell(NamedTuple):
     value: Value
 
 
-def normalized(runs: Runs, labels: Sequence[str]) -> tuple[Runs, set[Discard]]:
+def normalize_runs(runs: Runs, labels: Sequence[str]) -> tuple[Runs, set[Discard]]:
     """The runs with symbols in place of their new UUIDs, times and tokens, and all that this discards.
 
     ``labels``: those of the transactions. Stamps come first, because the text around them may be stable.
@@ -68,7 +68,7 @@ class _Normalizer:
         times = NewTimes(runs, old, self._labels)
         self.discards |= times.discards()
 
-        def rewritten(run: PlayedRun) -> PlayedRun:
+        def replace_stamps(run: PlayedRun) -> PlayedRun:
             uuids, time_symbol = self._new_uuids(run, old), times.symbols(run)
 
             def symbol(where: Field, stamp: Stamp) -> Symbol | None:
@@ -76,7 +76,7 @@ class _Normalizer:
 
             return run.rewritten(lambda where, value: with_symbols(value, partial(symbol, where)))
 
-        return runs.mapped(rewritten)
+        return runs.mapped(replace_stamps)
 
     def without_tokens(self, runs: Runs) -> Runs:
         stable, varying = _by_stability(runs, lambda run: {(cell.field, cell.value) for cell in _cells(run)})
@@ -92,7 +92,7 @@ class _Normalizer:
         with_uuids = {source for source, texts in samples.items() if all(map(UUID_AS_HEX.fullmatch, texts))}
         known |= _in_several(map(_values, runs.executed))
 
-        def rewritten(run: PlayedRun) -> PlayedRun:
+        def replace_tokens(run: PlayedRun) -> PlayedRun:
             tokens: dict[Value, Value] = {}
             made: Counter[tuple[int, Field]] = Counter()
             for transaction, where, value in _cells(run, self._stable):
@@ -105,7 +105,7 @@ class _Normalizer:
                     self.discards.add(Discard(transaction, where, what))
             return run.rewritten(lambda _, value: tokens.get(value, value))
 
-        return runs.mapped(rewritten)
+        return runs.mapped(replace_tokens)
 
     def _new_uuids(self, run: PlayedRun, old: Collection[Stamp]) -> dict[Uuid, Symbol]:
         symbols: dict[Uuid, Symbol] = {}

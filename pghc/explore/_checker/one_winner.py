@@ -26,7 +26,7 @@ def second_winners(run: PlayedRun, equivalent: Sequence[PlayedRun]) -> Iterator[
     for effect in run.effects.values():
         writers.update({row.identity for row, _ in net(effect.changes)})
     contested = {row for row, count in writers.items() if count > 1}
-    lost = [set(_lost(run, serial, contested)) for serial in equivalent]
+    lost = [set(_lost_columns(run, serial, contested)) for serial in equivalent]
     columns = sorted(set[Column]().union(*lost)) if all(lost) else []
     for table, of_table in groupby(columns, lambda column: column.table):
         yield RunAnomaly(AnomalyKind.ROW_COUNT, table, related=tuple(of_table))
@@ -41,7 +41,7 @@ def has_other_counts(run: PlayedRun, equivalent: Sequence[PlayedRun]) -> bool:
     return not run.schedule.is_total
 
 
-def _lost(run: PlayedRun, serial: PlayedRun, contested: Collection[TableRow]) -> Iterator[Column]:
+def _lost_columns(run: PlayedRun, serial: PlayedRun, contested: Collection[TableRow]) -> Iterator[Column]:
     """The columns that a transaction has won in its region, and has asked for in vain on one database."""
     if not contested:
         return

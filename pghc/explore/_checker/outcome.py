@@ -50,7 +50,7 @@ class GroupOutcome:
         self._rounds: list[tuple[Check, dict[int, list[RunAnomaly]]]] = []
         self._spoilers: list[RunAnomaly] = []
         while not self._rounds or _spoiled_by(self._spoilers) not in self._checks:
-            again = self._ignoring(_spoiled_by(self._spoilers))
+            again = self._check_without(_spoiled_by(self._spoilers))
             found = {position: anomalies_of(again.verdicts[position]) for position in self._wrong}
             self._rounds.append((again, found))
             self._spoilers += [anomaly for anomaly in dict.fromkeys(chain(*found.values())) if anomaly.spoiled]
@@ -68,7 +68,7 @@ class GroupOutcome:
             own = _spoiled_by(anomalies)
             others = {column for column in _spoiled_by(self._spoilers) if column.table not in tables}
             others |= _spoiled_by(self._of_columns) - own if own else set()  # a refused row is shown whole
-            verdicts = self._ignoring(frozenset(others)).verdicts
+            verdicts = self._check_without(frozenset(others)).verdicts
             alone = [witness._replace(verdict=verdicts[witness.position]) for witness in witnesses]
             if wrong := [witness for witness in alone if witness.verdict.is_counterexample]:
                 return wrong
@@ -98,7 +98,7 @@ class GroupOutcome:
 
     def _is_right_otherwise(self, position: int) -> bool:
         """Whether the run is safe apart from the columns that have an anomaly of their own."""
-        return self._ignoring(_spoiled_by(self._of_columns)).verdicts[position].finding == "safe"
+        return self._check_without(_spoiled_by(self._of_columns)).verdicts[position].finding == "safe"
 
     def _as_last_resort(self, position: int) -> list[RunAnomaly]:
         """The anomalies for a wrong run that no rule explains."""
@@ -106,7 +106,7 @@ class GroupOutcome:
             return [anomaly._replace(variant=Variant.INDIRECT) for anomaly in self._of_columns]
         return [RunAnomaly(AnomalyKind.PAIR, " + ".join(sorted(self.trial.names)))]
 
-    def _ignoring(self, columns: frozenset[Column]) -> Check:
+    def _check_without(self, columns: frozenset[Column]) -> Check:
         if columns not in self._checks:
             self._checks[columns] = Check(self.trial, self.check.ignored | columns)
         return self._checks[columns]

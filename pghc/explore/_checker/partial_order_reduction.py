@@ -16,7 +16,7 @@ from typing import Literal, NamedTuple
 
 from pghc.explore._checker.dependencies import Dependencies
 from pghc.explore._checker.discard_rule import violations
-from pghc.explore._checker.normalization import normalized
+from pghc.explore._checker.normalization import normalize_runs
 from pghc.explore._checker.serializability import Check
 from pghc.explore._model import sql_text
 from pghc.explore._model.evidence import PlayedGroup, Runs
@@ -71,7 +71,7 @@ def commuting(trial: PlayedGroup) -> Literal["yes", "no", "rows may tell"]:
         return "no"
     # Each order has run once, so the orders must serve as each other's passes. A UUID that seems new may then be one
     # that a transaction picks only after the other. So the rule has no exception here.
-    runs, discards = normalized(Runs([[run] for run in serial]), trial.labels)
+    runs, discards = normalize_runs(Runs([[run] for run in serial]), trial.labels)
     if not _are_alike(list(runs)):
         return "no"
     return "rows may tell" if violations(discards, Dependencies(serial, trial.watched), exceptions=()) else "yes"

@@ -27,7 +27,9 @@ class Need(Enum):
     MORE_PASSES = auto()
 
 
-def judged(trial: PlayedGroup, ignored: frozenset[Column], done: Collection[Need], *, may_skip: bool) -> Check | Need:
+def judge_trial(
+    trial: PlayedGroup, ignored: frozenset[Column], done: Collection[Need], *, may_skip: bool
+) -> Check | Need:
     """The check, or the runs that it needs first. ``done``: the runs that the trial has, or that would add nothing.
 
     ``may_skip``: each transaction has a `Footprint`.

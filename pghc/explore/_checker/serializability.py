@@ -11,7 +11,7 @@ from pghc.explore._checker import nondeterminism
 from pghc.explore._checker.dependencies import Dependencies
 from pghc.explore._checker.discard_rule import Discarded, violations
 from pghc.explore._checker.ignored_columns import Mask
-from pghc.explore._checker.normalization import normalized
+from pghc.explore._checker.normalization import normalize_runs
 from pghc.explore._checker.one_winner import second_winners
 from pghc.explore._model.anomaly import AnomalyKind, Finding, RunAnomaly, Variant, worst
 from pghc.explore._model.evidence import PlayedGroup, Runs
@@ -54,7 +54,7 @@ class Check:
         # Make the runs comparable
         mask = Mask(ignored, effects_of(trial.runs.executed))
         masked = trial.runs.mapped(mask.over) if trial.runs.replicated else Runs()
-        runs, discards = normalized(masked, trial.labels)
+        runs, discards = normalize_runs(masked, trial.labels)
         noise = nondeterminism.noise_in(self._reproducible(runs))
         runs = runs.mapped(partial(nondeterminism.without_noise, noise))
         self.serial = runs.serial

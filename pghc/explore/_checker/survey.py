@@ -78,7 +78,7 @@ class Survey:
         found = [] if evidence.stop else coverage.warnings(behaviours, evidence)  # they speak of all orders
         found += local_state.warnings(behaviours, evidence)
         if not self.evidence.has_ranges and not self._has_single_users:
-            found += [Caveat(WarningKind.SEQUENCE, sequence) for sequence in _drawn(behaviours)]
+            found += [Caveat(WarningKind.SEQUENCE, sequence) for sequence in _drawn_sequences(behaviours)]
         return found
 
     def _notes(self) -> Iterator[Note]:
@@ -88,7 +88,7 @@ class Survey:
             yield Note("only")
         if any(check.trial.ranged for check in self.checks) and not self.evidence.stop:  # it claims a finished check
             yield Note("ranges")
-        if not self.evidence.has_ranges and self._has_single_users and (drawn := _drawn(self.behaviours)):
+        if not self.evidence.has_ranges and self._has_single_users and (drawn := _drawn_sequences(self.behaviours)):
             yield Note("no ranges", drawn)
 
     @property
@@ -129,5 +129,5 @@ class Survey:
                 yield outcome(check)
 
 
-def _drawn(behaviours: Iterable[Behaviour]) -> tuple[str, ...]:
+def _drawn_sequences(behaviours: Iterable[Behaviour]) -> tuple[str, ...]:
     return tuple(sorted(set[str]().union(*(behaviour.draws for behaviour in behaviours))))

@@ -61,11 +61,13 @@ class Unreplicated(Enum):
 
 
 def kind_of_ddl(statements: Iterable[str], schema: Schema) -> Unreplicated:
-    is_refresh = sql_text.has_phrase(sql_text.reached(statements, schema.definitions), "refresh", "materialized")
+    is_refresh = sql_text.has_phrase(
+        sql_text.reachable_statements(statements, schema.definitions), "refresh", "materialized"
+    )
     return Unreplicated.REFRESH if is_refresh else Unreplicated.DDL
 
 
-def add_a_key(catalog: Catalog) -> str:
+def missing_key_remedy(catalog: Catalog) -> str:
     """The remedy for a table without a replica identity."""
     return (
         "Give the table a primary key, or `replica identity full`, so that replication can find a row. "
@@ -81,10 +83,10 @@ def now() -> int:
 def with_hidden_sql(effect: Effect, schema: Schema) -> Effect:
     """The effect with the SQL of the functions, views, defaults and triggers that its statements have used."""
     on_writes = [schema.definitions.get(sql_text.on_write(table), "") for table in effect.targets | effect.writes]
-    return replace(effect, sql=sql_text.reached([*effect.sql, *on_writes], schema.definitions))
+    return replace(effect, sql=sql_text.reachable_statements([*effect.sql, *on_writes], schema.definitions))
 
 
-def completed(effect: Effect) -> Effect:
+def complete_from_sql(effect: Effect) -> Effect:
     """The effect with what only its SQL can tell.
 
     An EXCEPTION block frees the locks of its statements, and a statement that fails in it has no plan. Nor has

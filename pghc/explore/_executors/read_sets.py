@@ -30,7 +30,7 @@ def watching(executors: Iterable[Executor], catalog: Catalog, tables: Iterable[s
             admin, possible = executor.database.admin, list(filter(executor.can_watch, watched))
             ((oids,),) = admin.execute("select _explore.watch(%s::regclass[], %s)", [possible, MOST_WATCHED_ROWS])
             policies.callback(admin.execute, "select _explore.unwatch(%s::oid[])", [oids])
-            watched = catalog.named(oids)
+            watched = catalog.names_of(oids)
         yield watched
 
 

@@ -21,9 +21,9 @@ from pghc.explore._executors import answers
 from pghc.explore._executors.contract import (
     TooSlow,
     Unreplicated,
-    add_a_key,
-    completed,
+    complete_from_sql,
     kind_of_ddl,
+    missing_key_remedy,
     now,
     with_hidden_sql,
 )
@@ -64,7 +64,7 @@ _KEPT_LOCK = """
     select pg_advisory_unlock_all()"""
 
 
-class _Opening(NamedTuple):
+class _OpeningRow(NamedTuple):
     """The row of ``_explore.open``."""
 
     clock: int
@@ -111,7 +111,7 @@ class SqlExecutor:
         effect = outcome.result()
         self.database.drawn |= effect.draws
         effect = replace(effect, changes=self.database.read_changes(what))
-        return completed(with_hidden_sql(effect, self._catalog.schema))
+        return complete_from_sql(with_hidden_sql(effect, self._catalog.schema))
 
     def can_watch(self, table: str) -> bool:
         return True
@@ -128,7 +128,7 @@ class SqlExecutor:
             with psycopg.Cursor(db, row_factory=tuple_row) as ours:
                 with db.transaction():
                     (row,) = ours.execute(f"select * from _explore.open({number}); savepoint explore")
-                    opening = _Opening._make(row)
+                    opening = _OpeningRow._make(row)
                     effect = self._attempt(transaction)
                     ended = now()
                     (row,) = ours.execute(f"select * from _explore.close({opening.large_writes}); {_FORGET}")
@@ -147,9 +147,9 @@ class SqlExecutor:
         return replace(
             effect,
             clock=TransactionTimes(opening.clock, opening.clock, ended),
-            reads=ReadSet(self._catalog.named(closing.reads), is_complete=not has_freed_locks),
-            draws=self._catalog.named(closing.draws),
-            targets=self._catalog.named(closing.targets),
+            reads=ReadSet(self._catalog.names_of(closing.reads), is_complete=not has_freed_locks),
+            draws=self._catalog.names_of(closing.draws),
+            targets=self._catalog.names_of(closing.targets),
             used_random=closing.next_random != opening.next_random,
             keeps_lock=keeps_lock,
         )
@@ -224,7 +224,7 @@ def _refusal(
     where = f" ({place(statement.file, statement.line)})" if statement else ""
     what = f"transaction {transaction.name!r}{where} cannot run: {message.removesuffix('.')}"
     if error.sqlstate == "55000" and "replica identity" in message:
-        return BadInput(what, add_a_key(catalog))
+        return BadInput(what, missing_key_remedy(catalog))
     for cause, remedy in _REMEDIES.items():
         if re.match(cause, f"{error.sqlstate} {message}"):
             return BadInput(what, remedy)

@@ -51,9 +51,9 @@ def entry_of(name: str, reason: str, operations: Collection[str]) -> AcceptLine:
     kind, _, rest = name.partition(":")
     kind, rest = kind.strip(), rest.strip()
     position = rest.find(_FOR)
-    while position >= 0 and _unknown(rest, operations):
+    while position >= 0 and _first_unknown(rest, operations):
         subjects, narrowing = rest[:position], rest[position + len(_FOR) :]
-        if not _unknown(narrowing, operations):
+        if not _first_unknown(narrowing, operations):
             return AcceptLine(name, reason, kind, subjects, _items(subjects, operations), _items(narrowing, operations))
         position = rest.find(_FOR, position + 1)
     return AcceptLine(name, reason, kind, rest, _items(rest, operations))
@@ -83,13 +83,13 @@ def check_names(accepted: Iterable[str], operations: Collection[str], tables: It
             raise _refusal(name, "it does not begin with a kind of cause or warning and a colon", entry.kind, kinds)
         noun = kinds[entry.kind]
         if noun in ("table", "target", "column", "sequence") and _FOR in entry.subjects and '"' not in entry.subjects:
-            operation = _unknown(entry.subjects.partition(_FOR)[2], operations)
+            operation = _first_unknown(entry.subjects.partition(_FOR)[2], operations)
             raise _refusal(name, f"there is no operation {operation!r}", operation, operations)
         if noun == "operations":
             for operation in entry.subjects.split(" + "):
                 if not any(operation in known_name for known_name in operations):
                     raise _refusal(name, f"there is no operation {operation!r}", operation, operations)
-        if noun in known and (subject := _unknown(entry.subjects, known[noun])):
+        if noun in known and (subject := _first_unknown(entry.subjects, known[noun])):
             raise _refusal(name, f"there is no {noun} {subject!r}", subject, known[noun])
 
 
@@ -115,7 +115,7 @@ def _items(text: str, known: Collection[str]) -> tuple[str, ...]:
     return tuple(items)
 
 
-def _unknown(text: str, known: Collection[str]) -> str:
+def _first_unknown(text: str, known: Collection[str]) -> str:
     """The first item of this list with commas that is not known. Empty if all are."""
     names = {*known, *map(printable, known)}
     for item in _items(text, known):

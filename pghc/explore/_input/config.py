@@ -61,7 +61,7 @@ class ExploreSettings:
     def has_functions(self) -> bool:
         return any(map(callable, [self.migrate, self.seed, *self.operations.values()]))
 
-    def updated(self, options: ExploreSettings) -> ExploreSettings:
+    def merge_with(self, options: ExploreSettings) -> ExploreSettings:
         """These settings with the caller's. Names are added, and other values are replaced."""
         given = {}
         for setting in fields(ExploreSettings):
@@ -78,13 +78,13 @@ class ExploreSettings:
 
 
 def is_toml(path: Path, text: str) -> bool:
-    return bool(_TOML.match(_unfenced(text))) or (path.suffix.lower() == ".toml" and ";" not in text)
+    return bool(_TOML.match(_strip_code_fence(text))) or (path.suffix.lower() == ".toml" and ";" not in text)
 
 
 def from_toml(path: Path, text: str) -> ExploreSettings:
     """The settings in the text of a TOML file. Raises `BadInput`."""
     try:
-        values = tomllib.loads(_unfenced(text))
+        values = tomllib.loads(_strip_code_fence(text))
     except tomllib.TOMLDecodeError as error:
         remedy = "Put a name with a space or a colon in quotes, and a command with quotes or backslashes in '''...'''."
         raise BadInput(f"{path} is not valid TOML: {error}", remedy) from None
@@ -96,12 +96,12 @@ def from_toml(path: Path, text: str) -> ExploreSettings:
     for table in ("operations", "accept"):
         _check_misplaced(path, table, values.get(table))
     try:
-        return replace(checked(values), folder=path.absolute().parent)
+        return replace(parse_settings(values), folder=path.absolute().parent)
     except BadInput as error:
         raise BadInput(f"{path}: {error.what}", error.remedy) from None
 
 
-def checked(values: Mapping[str, object]) -> ExploreSettings:
+def parse_settings(values: Mapping[str, object]) -> ExploreSettings:
     """The settings with these values, by key. None stands for a missing one. Raises `BadInput`."""
     serve, ranges = _step("serve", values.get("serve")), values.get("ranges", False)
     ready, repeats = _step("ready", values.get("ready")), values.get("repeats")
@@ -139,7 +139,7 @@ def choices(wrong: str, right: Collection[str]) -> str:
     return suggestion(wrong, right) or f"Use one of {', '.join(right)}."
 
 
-def _unfenced(text: str) -> str:
+def _strip_code_fence(text: str) -> str:
     """The text without the code fence with which it was copied from a README."""
     fenced = re.fullmatch(r"(?s)(\s*)```\w*(.*?)(?:```\s*)?", text)
     return fenced[1] + fenced[2] if fenced else text

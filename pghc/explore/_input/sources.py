@@ -14,7 +14,7 @@ import psycopg
 
 from pghc._sql import rules, scripts
 from pghc._sql.decoding import text_of
-from pghc._sql.files import runs
+from pghc._sql.files import find_runs
 from pghc._sql.migrations.tools import Migration
 from pghc._sql.statements import place, split
 from pghc.errors import BadInput
@@ -64,7 +64,7 @@ def read(sources: Sequence[Source], ordered: Collection[str] = (), options: Expl
     if len(from_files) > 1:
         raise BadInput(f"there are {len(from_files)} TOML files", "Give one, or explore them one after the other.")
     settings = from_files[0] if from_files else ExploreSettings()
-    settings = settings.updated(config.checked({"ordered": ordered})).updated(options or ExploreSettings())
+    settings = settings.merge_with(config.parse_settings({"ordered": ordered})).merge_with(options or ExploreSettings())
     for name, operation in settings.operations.items():
         transactions.append(Transaction(name, operation=operation))
     _check_names(transactions, settings)
@@ -85,13 +85,13 @@ class _SourceSorter:
 
     def add(self, source: Source) -> None:
         if isinstance(source, Mapping):
-            self.transactions += [_given(name, body) for name, body in source.items()]
+            self.transactions += [_make_transaction(name, body) for name, body in source.items()]
             return
         if isinstance(source, str) and re.fullmatch(r"\S+\.toml", source):
             source = Path(source)
         if os.path.exists(str(source)):  # noqa: PTH110 (that of pathlib raises for a long text)
             self.paths.append(Path(source).resolve())
-        for run in runs(source, is_wanted=markers.has_transaction):
+        for run in find_runs(source, is_wanted=markers.has_transaction):
             if isinstance(run, str):
                 self._add_schema(scripts.read_text(self._schema_of_text(run, ""), ""), [])
                 continue
@@ -123,8 +123,8 @@ class _SourceSorter:
         (_, schema), *named = markers.sections(text.removeprefix("\ufeff"), file)
         markers.check_spelling(schema, file)
         if markers.ordered_lines(schema):
-            raise _misplaced(file or "the schema")
-        self.transactions += [_parsed(name, body, file) for name, body in named]
+            raise _misplaced_mark_error(file or "the schema")
+        self.transactions += [_parse_transaction(name, body, file) for name, body in named]
         return schema
 
 
@@ -143,23 +143,23 @@ def _check_names(transactions: Sequence[Transaction], settings: ExploreSettings)
             raise BadInput(f"there is no transaction {name!r} to order", f"Use one of {', '.join(names)}.")
 
 
-def _given(name: object, body: object) -> Transaction:
+def _make_transaction(name: object, body: object) -> Transaction:
     if not isinstance(name, str) or not name.strip():
         raise BadInput(f"{name!r} is not a name for a transaction", "Use some text.")
     if isinstance(body, str):
-        return _parsed(name, markers.without_name(body), "")
+        return _parse_transaction(name, markers.without_name(body), "")
     if not callable(body) or inspect.iscoroutinefunction(body):
         what = f"transaction {name!r} is neither SQL nor a plain function"
         raise BadInput(what, "Give SQL as text, or a function of a psycopg connection that is not async.")
     return Transaction(name, function=body)
 
 
-def _parsed(name: str, text: str, file: str) -> Transaction:
+def _parse_transaction(name: str, text: str, file: str) -> Transaction:
     statements = list(split(text, file))
     markers.check_spelling(text, file, has_name=True)
     marks = markers.ordered_lines(text)
     if statements and marks and marks[-1] > statements[0].line:
-        raise _misplaced(place(file, marks[-1]))
+        raise _misplaced_mark_error(place(file, marks[-1]))
     # The transactions never overlap within a region, so their isolation level makes no difference
     if statements and rules.transaction_word(statements[0]) == "begin":
         del statements[0]
@@ -180,6 +180,6 @@ def _parsed(name: str, text: str, file: str) -> Transaction:
     return Transaction(name, tuple(statements), is_ordered=bool(marks))
 
 
-def _misplaced(where: str) -> BadInput:
+def _misplaced_mark_error(where: str) -> BadInput:
     what = f"{where}: it is not clear which transaction `-- ordered` marks"
     return BadInput(what, "Write it between a transaction's `-- name:` and its first statement.")

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 Groups = Sequence[set[str]]
 
 
-def joined(groups: Groups, names: Collection[str]) -> Groups:
+def join_groups(groups: Groups, names: Collection[str]) -> Groups:
     """Put these operations into one group, together with the groups that they were in."""
     touched = [group for group in groups if not group.isdisjoint(names)]
     return [*(group for group in groups if group not in touched), set(names).union(*touched)]

@@ -94,6 +94,6 @@ def tables_in(changes: Iterable[Change]) -> set[str]:
     return {row.table.name for row, _ in changes}
 
 
-def only(tables: Collection[str], state: State) -> State:
+def only_tables(tables: Collection[str], state: State) -> State:
     """The rows of these tables, or of all if there are none."""
     return frozenset((row, count) for row, count in state if not tables or row.table.name in tables)

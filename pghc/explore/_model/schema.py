@@ -80,5 +80,5 @@ class Schema:
     def _by_word(self) -> dict[str, list[str]]:
         by_word: dict[str, list[str]] = {}
         for name in chain(self.sequences, self.tables):
-            by_word.setdefault(sql_text.bare(name), []).append(name)
+            by_word.setdefault(sql_text.bare_name(name), []).append(name)
         return by_word

@@ -89,12 +89,12 @@ def on_event(verb: str, table: str) -> str:
     return f"on {verb} {table}"
 
 
-def bare(name: str) -> str:
+def bare_name(name: str) -> str:
     """The name of a table as `words` gives it: ``order`` for ``shop."Order"``."""
     return _terms(name)[-1].text
 
 
-def reached(texts: Iterable[str], definitions: Definitions) -> frozenset[str]:
+def reachable_statements(texts: Iterable[str], definitions: Definitions) -> frozenset[str]:
     """The statements of these texts, and those of all definitions that they name, directly or not."""
     found: set[str] = set()
     left = list(texts)
@@ -107,7 +107,7 @@ def reached(texts: Iterable[str], definitions: Definitions) -> frozenset[str]:
 
 def names(text: str, definitions: Definitions) -> set[str]:
     """The words of a text and of the definitions behind it."""
-    return all_words(reached([text], definitions))
+    return all_words(reachable_statements([text], definitions))
 
 
 @lru_cache(maxsize=1024)
@@ -141,7 +141,7 @@ def has_name(statement: str, name: str) -> bool:
     return any(text == name and after != "by" for text, after in pairwise([*_texts(statement), ""]))
 
 
-def looked_up(statement: str) -> set[str]:
+def lookup_columns(statement: str) -> set[str]:
     """The columns that a plain query of one table fixes, as in ``where name = 'ann'``."""
     texts = _texts(statement)
     if texts.count("select") != 1 or "where" not in texts or not {"or", "not", "join", "any"}.isdisjoint(texts):
@@ -163,7 +163,7 @@ def takes_lock(statement: str) -> bool:
     return locks_rows or texts[:1] == ("lock",) or any(map(_ADVISORY_LOCK.fullmatch, texts))
 
 
-def deciding(statement: str) -> set[str]:
+def deciding_words(statement: str) -> set[str]:
     """The words in its conditions, sort keys and calls. It only assigns or returns the others."""
     found: set[str] = set()
     decides = [False]  # for each open parenthesis
@@ -203,7 +203,7 @@ def parameters(statement: str) -> list[str]:
     return found
 
 
-def compared(statement: str) -> set[str]:
+def compared_words(statement: str) -> set[str]:
     """The words beside a less-than or a greater-than sign, and those in max() and min().
 
     For ``select max(id) from post p where 5 < p.rank``, they are id, 5 and rank.

@@ -217,7 +217,7 @@ class Catalog:
         """The replicated tables whose rows cannot be updated or deleted."""
         return sorted(name for name, table in self.by_name.items() if table.lacks_identity and table.table.is_logged)
 
-    def named(self, oids: Iterable[int]) -> frozenset[str]:
+    def names_of(self, oids: Iterable[int]) -> frozenset[str]:
         """The names of the user's tables and sequences among these oids."""
         return frozenset(self.names[oid] for oid in oids if oid in self.names)
 

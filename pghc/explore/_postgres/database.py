@@ -86,8 +86,8 @@ class ScratchDatabase:
 
     def _replace_rows(self, changes: Sequence[Change]) -> None:
         ((undone,),) = self.admin.execute("select _explore.undo()")
-        self._out_of_order |= self._catalog.named(undone) | tables_in(changes)
-        self._with_dead_rows |= self._catalog.named(undone)
+        self._out_of_order |= self._catalog.names_of(undone) | tables_in(changes)
+        self._with_dead_rows |= self._catalog.names_of(undone)
         if changes:
             with self.admin.transaction():
                 row_sql.put(self.admin, self._catalog, changes)
@@ -141,7 +141,7 @@ class ScratchDatabase:
                 due.append(relation.oid)
         if due:
             self.admin.execute("select _explore.arrange(unnest(%s::oid[]))", [due])
-            self._out_of_order -= self._catalog.named(due)
+            self._out_of_order -= self._catalog.names_of(due)
 
     def vacuum(self) -> None:
         """Return to the first rows, and remove the dead ones. `arrange` would have to fill the gaps in a table."""

@@ -69,7 +69,7 @@ class Decoder:
             elif kind == "T":
                 commits[-1] += _truncations(message)
             elif kind in "IUD":
-                commits[-1].append(self._write(kind, message))
+                commits[-1].append(self._read_change(kind, message))
         return commits
 
     def close(self) -> None:
@@ -89,7 +89,7 @@ class Decoder:
             if is_identity:
                 relation.identity.append(name)
 
-    def _write(self, kind: str, message: _FieldReader) -> RowChange:
+    def _read_change(self, kind: str, message: _FieldReader) -> RowChange:
         oid = message.number(4)
         relation = self._relations[oid]
         rows: dict[str, Values] = {}

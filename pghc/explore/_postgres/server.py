@@ -94,7 +94,7 @@ def started(progress: Progress, *, on_loopback: bool = False) -> Iterator[Scratc
             arguments = [f"--{name}={value}" for name, value in options.items()]
             postgres = stack.enter_context(_process(server, uid, "postgres", arguments, {}))
         except OSError as error:
-            raise _failed(str(error)) from error
+            raise _start_error(str(error)) from error
         _wait_until_ready(server, postgres)
         yield server
 
@@ -136,7 +136,7 @@ def _initdb(stack: ExitStack, server: ScratchServer, uid: int | None, nss_wrappe
             initdb.wait(PATIENCE_SECONDS)
     password.unlink()
     if initdb.returncode != 0:
-        raise _failed(_end_of_log(server))
+        raise _start_error(_end_of_log(server))
 
 
 @contextmanager
@@ -160,7 +160,7 @@ def _wait_until_ready(server: ScratchServer, postgres: subprocess.Popen[bytes]) 
     status = server.folder / "data/postmaster.pid"
     while not (status.exists() and b"\nready" in status.read_bytes()):  # as pg_ctl does it
         if postgres.poll() is not None or time.monotonic() > deadline:
-            raise _failed(_end_of_log(server))
+            raise _start_error(_end_of_log(server))
         time.sleep(0.01)
 
 
@@ -168,7 +168,7 @@ def _end_of_log(server: ScratchServer) -> str:
     return " ".join(server.log.read_text(errors="replace").strip().splitlines()[-3:]) or "it gave no answer"
 
 
-def _failed(why: str) -> ClusterError:
+def _start_error(why: str) -> ClusterError:
     remedy = remedies.remedy(why).replace("--dir", "TMPDIR")
     return ClusterError(f"{NAME} did not start: {why}", remedy or "Check the temporary folder (TMPDIR), and try again.")
 

@@ -26,7 +26,7 @@ class Arriving(NamedTuple):
     newer: Collection[int]
 
 
-class Local(NamedTuple):
+class LocalRow(NamedTuple):
     """A row that the region has. ``writer`` is None for one of the first rows."""
 
     place: str
@@ -34,7 +34,7 @@ class Local(NamedTuple):
     row: TableRow
 
 
-class Fails(Exception):
+class ProductRefused(Exception):
     """The product raises an error where plain SQL would not."""
 
     def __init__(self, refusal: Refusal) -> None:
@@ -53,7 +53,7 @@ class ArrivingTransaction:
         self._arriving = arriving
 
     def apply(self, write: RowChange) -> None:
-        """Apply one write. Raises `Fails`, or Postgres' error for a constraint or a trigger."""
+        """Apply one write. Raises `ProductRefused`, or Postgres' error for a constraint or a trigger."""
         relation = self._catalog.relations[write.relation]
         if write.kind == "insert":
             self._insert(relation, write)
@@ -78,7 +78,7 @@ class ArrivingTransaction:
         if found := self._find(relation, relation.identity, write.old):
             self._keep_the_newer(relation, write, found[0])
         elif self._rules.update_of_missing_row == "fails":
-            raise Fails(Refusal("missing row", relation.table.name, "the row to be updated is missing"))
+            raise ProductRefused(Refusal("missing row", relation.table.name, "the row to be updated is missing"))
         else:
             self.losses.append(Loss("missing", self.row(write), write.kind))
 
@@ -95,7 +95,7 @@ class ArrivingTransaction:
         else:
             self.losses.append(Loss("truncate", self.row(write), write.kind))
 
-    def _keep_the_newer(self, relation: Relation, write: RowChange, local: Local) -> None:
+    def _keep_the_newer(self, relation: Relation, write: RowChange, local: LocalRow) -> None:
         if local.writer in self._arriving.newer:
             self.losses.append(Loss("older", self.row(write), write.kind, local.writer))
             return
@@ -112,7 +112,7 @@ class ArrivingTransaction:
         return keys
 
     def _check_deferrable_keys(self, relation: Relation, write: RowChange) -> None:
-        """Raise `Fails` for a duplicate in a deferrable key, if the product does so.
+        """Raise `ProductRefused` for a duplicate in a deferrable key, if the product does so.
 
         Postgres checks these keys with a trigger, which does not fire in a replica.
         """
@@ -120,11 +120,11 @@ class ArrivingTransaction:
             for key in relation.keys:
                 if key.is_deferrable and len(self._find(relation, key, write.new)) > 1:
                     message = f"the deferrable key ({', '.join(key.columns)}) has a duplicate"
-                    raise Fails(Refusal("key", relation.table.name, message))
+                    raise ProductRefused(Refusal("key", relation.table.name, message))
 
     # What is lost
 
-    def _note_overwritten(self, write: RowChange, local: Local) -> None:
+    def _note_overwritten(self, write: RowChange, local: LocalRow) -> None:
         """Record a loss if the write replaces a row that it did not expect.
 
         An update or a delete is meant to replace the version that it has seen. An insert expects no row at all.
@@ -144,11 +144,11 @@ class ArrivingTransaction:
 
     # The region
 
-    def _find(self, relation: Relation, key: UniqueKey | None, values: Values) -> list[Local]:
+    def _find(self, relation: Relation, key: UniqueKey | None, values: Values) -> list[LocalRow]:
         if key is None or not values.keys() >= set(key.columns):  # see `emulation_gaps`
             return []
         query = row_sql.select(relation, key, values)
         found = self._admin.execute(
             "select * from _explore.find(%s, %s, %s)", [relation.oid, query.text, list(query.values)]
         )
-        return [Local(place, writer, relation.row(image)) for place, writer, image in found]
+        return [LocalRow(place, writer, relation.row(image)) for place, writer, image in found]

@@ -10,10 +10,10 @@ import psycopg
 from pghc.explore._model.history import Loss
 from pghc.explore._model.products import Gap, Product
 from pghc.explore._postgres.catalog import Relation
-from pghc.explore._replication.conflict_resolution import Fails
+from pghc.explore._replication.conflict_resolution import ProductRefused
 
 #: The errors of a rule, a constraint or a trigger. Any other may come from the emulation's own SQL.
-_EXPECTED = (Fails, psycopg.IntegrityError, psycopg.errors.RaiseException)
+_EXPECTED = (ProductRefused, psycopg.IntegrityError, psycopg.errors.RaiseException)
 
 
 class ArrivedWrites(NamedTuple):

@@ -24,7 +24,7 @@ from pghc.explore._postgres.pgoutput import Decoder, RowChange
 from pghc.explore._postgres.row_sql import Sql
 from pghc.explore._postgres.template import Scratch
 from pghc.explore._replication import emulation_gaps
-from pghc.explore._replication.conflict_resolution import Arriving, ArrivingTransaction, Fails
+from pghc.explore._replication.conflict_resolution import Arriving, ArrivingTransaction, ProductRefused
 from pghc.explore._replication.links import Delivery
 from pghc.plumbing.connections import BoundedConnection
 
@@ -50,10 +50,10 @@ def linked(
 
 class _FailedWrite(NamedTuple):
     write: RowChange
-    error: Fails | psycopg.Error
+    error: ProductRefused | psycopg.Error
 
     def refusal(self, table: str) -> Refusal:
-        if isinstance(self.error, Fails):
+        if isinstance(self.error, ProductRefused):
             return self.error.refusal
         message = self.error.diag.message_primary or type(self.error).__name__
         if isinstance(self.error, psycopg.errors.UniqueViolation):
@@ -119,7 +119,7 @@ class Emulation:
                 with self._only_the_products_triggers(database.admin, writes):
                     for write in writes:
                         arrival.apply(write)
-        except Fails as error:
+        except ProductRefused as error:
             return _FailedWrite(write, error)
         except psycopg.Error as error:
             if not error.sqlstate or error.sqlstate.startswith(_OF_THE_SERVER):

@@ -15,7 +15,7 @@ from pghc.explore._model.anomaly import AnomalyKind, Finding, RunAnomaly, Varian
 from pghc.explore._model.products import POSTGRES, title_of
 from pghc.explore._model.values import Column
 from pghc.explore._report import values
-from pghc.explore._report.story import beginning
+from pghc.explore._report.story import describe_start
 from pghc.explore._wording import listed, printable, quoted
 
 COUNTS = (
@@ -39,7 +39,7 @@ def for_cause(cause: RootCause) -> tuple[str, str]:
     if cause.anomaly.variant is Variant.COUNTER and cause.findings["causal"] == "unserial" != cause.findings["plain"]:
         why += " Two changes at the same time also give a lost update."
     if not cause.example:
-        why = " ".join([*beginning(cause.trial), why])
+        why = " ".join([*describe_start(cause.trial), why])
     if cause.ignorable:
         change = f"Ignore the column if its value does not matter: `{ignore_line(cause.ignorable)}`."
     if cause.findings["total"] != "safe":

@@ -66,10 +66,10 @@ class Plan(Routing):
 
 
 def plan_of(summary: Summary) -> Plan:
-    def worded(premise: Premise) -> Assumption:
+    def to_assumption(premise: Premise) -> Assumption:
         return Assumption(premise.kind.value, premise.subjects, premise.pairs, text_of(premise, None))
 
-    assumptions, reasons = tuple(map(worded, summary.premises)), tuple(map(worded, summary.reasons))
+    assumptions, reasons = tuple(map(to_assumption, summary.premises)), tuple(map(to_assumption, summary.reasons))
     return Plan(**asdict(summary.plan), assumptions=assumptions, reasons=reasons)
 
 

@@ -143,7 +143,7 @@ def _matrix(summary: Summary) -> str:
             rows[-1] += f'<td title="{tip}" style="{mark.style}">{mark.letter}</td>'
     legend = dict.fromkeys([*_MARKS.values(), *marks.values()])
     keys = [f'<span style="{mark.style}">&ensp;{mark.letter}&ensp;</span> {mark.meaning}' for mark in legend]
-    return f"{_scrolling(rows)}<p>{'&emsp;'.join(keys)}</p>" if found else ""
+    return f"{_scrollable_table(rows)}<p>{'&emsp;'.join(keys)}</p>" if found else ""
 
 
 def _table(cells: Sequence[Line]) -> str:
@@ -154,10 +154,10 @@ def _table(cells: Sequence[Line]) -> str:
         for text, role in others:
             style = _LEFT if role in ("safe", None) else f"{_LEFT}; color: {RED}; font-weight: bold"
             rows[-1] += f'<td style="{style}">{escape(text)}</td>'
-    return _scrolling(rows) if body else ""
+    return _scrollable_table(rows) if body else ""
 
 
-def _scrolling(rows: Iterable[str]) -> str:
+def _scrollable_table(rows: Iterable[str]) -> str:
     return f'<div style="overflow-x: auto"><table>{"".join(f"<tr>{row}</tr>" for row in rows)}</table></div>'
 
 

@@ -40,7 +40,7 @@ def as_json(summary: Summary, *, replays: bool = False) -> Json:
         "warning_names": [warning.name for warning in summary.open_warnings],
         "causes": [_cause(cause_of(cause), replays) for cause in summary.causes],
         "plan": asdict(plan_of(summary)),
-        "accepted": _accepted(summary),
+        "accepted": _accept_entries(summary),
         "replications": replications,
     }
 
@@ -95,7 +95,7 @@ def _replay_of(story: Story) -> str:
         return f"# {error}\n"
 
 
-def _accepted(summary: Summary) -> list[Json]:
+def _accept_entries(summary: Summary) -> list[Json]:
     entries, unused = [], summary.unused_entries
     for entry in summary.entries:
         occurs = None if summary.why_incomplete else entry not in unused

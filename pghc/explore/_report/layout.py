@@ -44,7 +44,7 @@ def tag(name: str) -> str:
     return f"[{printable(name)}]"
 
 
-def aligned(rows: Sequence[Line]) -> list[Line]:
+def align_columns(rows: Sequence[Line]) -> list[Line]:
     """A table whose first row is its heading. Empty if it has no other row."""
     if len(rows) == 1:
         return []

@@ -76,7 +76,7 @@ class Cause:
 def case_of(result: GroupResult) -> Case:
     stories = {}
     for delivery in result.findings:
-        if example := counterexample.of_group(result.worst(delivery), delivery):
+        if example := counterexample.counterexample_of(result.worst(delivery), delivery):
             stories[delivery] = Story(example, briefly=False)
     plain, causal, total, marked = result.findings.values()
     return Case(

@@ -78,9 +78,9 @@ class Replay:
                     body.append(f"{hold.variable} = contextlib.ExitStack()")
                     body.append(f"{hold.variable}.enter_context({hold.call})")
             if index == len(steps):
-                body += self._printing()
+                body += self._print_rows_code()
             elif self.run.schedule.runs(steps[index]):
-                body += [*self._running(steps[index]), "db.settle()"]
+                body += [*self._transaction_code(steps[index]), "db.settle()"]
             open_blocks = [hold for hold in nested if hold.end > index]
             lines += [INDENT * (1 + len(open_blocks)) + line for line in body]
         return "\n".join(lines) + "\n"
@@ -119,7 +119,7 @@ class Replay:
                 last_arrival[link] = end
         return holds
 
-    def _running(self, step: Step) -> Iterator[str]:
+    def _transaction_code(self, step: Step) -> Iterator[str]:
         db, effect = f'db["{REGIONS[step.region]}"]', self.run.effects[step.transaction]
         for arguments in self.ranges.get(step.transaction, ()):
             yield f'{db}.execute("select setval(%s::regclass, %s, %s)", {list(arguments)!r})'
@@ -130,16 +130,16 @@ class Replay:
             lines = ["try:", *(INDENT + line for line in lines), "except Exception as error:", f"{INDENT}print(error)"]
         yield from lines
 
-    def _printing(self) -> Iterator[str]:
+    def _print_rows_code(self) -> Iterator[str]:
         yield "print(db.settle())"
         written: set[str] = set()
         for effect in self.run.effects.values():
             written.update(effect.writes)
         if written:
-            yield f"for region in {_python([REGIONS[region] for region in self.regions])}:"
+            yield f"for region in {_python_literal([REGIONS[region] for region in self.regions])}:"
         for table in sorted(written):
-            query = _python(f"select * from {table} limit 20")
-            yield f"{INDENT}print(region, {_python(table)}, db[region].execute({query}).fetchall())"
+            query = _python_literal(f"select * from {table} limit 20")
+            yield f"{INDENT}print(region, {_python_literal(table)}, db[region].execute({query}).fetchall())"
 
 
 def _refusal(why: str) -> BadInput:
@@ -150,15 +150,15 @@ def _statements(db: str, transaction: Transaction, effect: Effect) -> Iterator[s
     if transaction.function:
         name = getattr(transaction.function, "__name__", "")
         if not name.isidentifier():
-            name = f"TRANSACTIONS[{_python(transaction.name)}]"
+            name = f"TRANSACTIONS[{_python_literal(transaction.name)}]"
         call = f"{name}({db})"
         yield f"print({call})" if effect.answer else call
     for position, statement in enumerate(transaction.statements):
-        call = f"{db}.execute({_python(statement.sql)})"
+        call = f"{db}.execute({_python_literal(statement.sql)})"
         yield f"print({call}.fetchall())" if position in effect.queries else call
 
 
-def _python(value: str | list[str]) -> str:
+def _python_literal(value: str | list[str]) -> str:
     if isinstance(value, list):
-        return f"[{', '.join(map(_python, value))}]"
+        return f"[{', '.join(map(_python_literal, value))}]"
     return repr(value) if re.search(r"['\"]", value) else f'"{repr(value)[1:-1]}"'

@@ -7,12 +7,12 @@ from html import escape
 from itertools import groupby
 
 from pghc.explore._analysis.counterexample import Counterexample
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._model.anomaly import Finding
 from pghc.explore._model.evidence import PlayedGroup
 from pghc.explore._model.history import Answer, Loss, Refusal
 from pghc.explore._model.products import POSTGRES, title_of
-from pghc.explore._model.rows import net, only
+from pghc.explore._model.rows import net, only_tables
 from pghc.explore._model.schedule import REGIONS, Step
 from pghc.explore._report import values
 from pghc.explore._report.diagram import space_time
@@ -40,7 +40,7 @@ class Story:
         ).source()
 
     def __repr__(self) -> str:
-        return "\n".join([heading(self._example), *told(self._example, briefly=self._briefly)])
+        return "\n".join([heading(self._example), *story_lines(self._example, briefly=self._briefly)])
 
     def _repr_html_(self) -> str:
         return f'<div>{figure_of(self._example)}<pre style="white-space: pre-wrap">{escape(repr(self))}</pre></div>'
@@ -51,7 +51,7 @@ def figure_of(example: Counterexample) -> str:
     return space_time(verdict.run.schedule, steps, list(map(printable, trial.labels)), wrong)
 
 
-def beginning(trial: PlayedGroup) -> Iterator[str]:
+def describe_start(trial: PlayedGroup) -> Iterator[str]:
     """How the start state was reached."""
     repeated = []
     for (name, _), steps in groupby(trial.start.path, lambda step: (step.name, bool(step.client))):
@@ -65,11 +65,11 @@ def beginning(trial: PlayedGroup) -> Iterator[str]:
         yield "Both requests have the same CLIENT."
 
 
-def told(example: Counterexample, *, briefly: bool) -> list[str]:
+def story_lines(example: Counterexample, *, briefly: bool) -> list[str]:
     """The lines below the heading. A cause is told ``briefly``, and a pair with all its rows and serial orders."""
     ending = StoryEnding(example)
     lines = [*_Steps(example, briefly=briefly).lines(), *(ending.in_short() if briefly else ending.in_full())]
-    return [f"  {printable(line)}" for line in (*beginning(example.trial), *lines)]
+    return [f"  {printable(line)}" for line in (*describe_start(example.trial), *lines)]
 
 
 def heading(example: Counterexample) -> str:
@@ -91,9 +91,9 @@ class _Steps:
         self._answering = StoryEnding(example).answering() if briefly else range(len(trial.labels))
 
     def lines(self) -> list[str]:
-        return [f"{number}. {self._told(step)}" for number, step in enumerate(self._steps, 1)]
+        return [f"{number}. {self._describe_step(step)}" for number, step in enumerate(self._steps, 1)]
 
-    def _told(self, step: Step) -> str:
+    def _describe_step(self, step: Step) -> str:
         region, label = REGIONS[step.region], self._labels[step.transaction]
         if step == self._run.blocked and self._run.refusal:
             return f"{label} cannot be applied in {region}: {self._error(self._run.refusal)}"
@@ -106,7 +106,7 @@ class _Steps:
         parts = [self._changes(step) or self._other_updates(step)]
         if (effect.answer or effect.queries) and (step.transaction in self._answering or not parts[0]):
             parts.append(f"the client gets {self._answer(step.transaction)}")
-        return "; ".join(filter(None, parts)) or self._nothing(step)
+        return "; ".join(filter(None, parts)) or self._describe_no_change(step)
 
     def _answer(self, transaction: int) -> str:
         answer = self._run.answers[transaction]
@@ -120,7 +120,7 @@ class _Steps:
         changes = self._changes(step)
         losses = [loss for loss in self._run.losses.get(step, ()) if self._is_shown(loss)]
         if not losses:
-            return f"{arrives}: {changes or self._nothing(step)}"
+            return f"{arrives}: {changes or self._describe_no_change(step)}"
         first = losses[0]
         if first.refusal:
             product = title_of(self._replication)
@@ -158,31 +158,34 @@ class _Steps:
         return ", which commits first" if is_first and self._replication != POSTGRES else ""
 
     def _changes(self, step: Step) -> str:
-        before, after = only(self._tables, self._run.before(step)), only(self._tables, self._run.states[step])
+        before, after = (
+            only_tables(self._tables, self._run.before(step)),
+            only_tables(self._tables, self._run.states[step]),
+        )
         if before == after:  # the values may differ although their names are equal, as with two rounded times
-            return self._swapped(step)
+            return self._raw_changes(step)
         return values.changes(before, after, briefly=self._briefly)
 
-    def _swapped(self, step: Step) -> str:
+    def _raw_changes(self, step: Step) -> str:
         """The step's changes in Postgres' own values, without the ignored columns."""
-        before = without(self._ignored, only(self._tables, self._raw.before(step)))
-        after = without(self._ignored, only(self._tables, self._raw.states[step]))
+        before = net_without(self._ignored, only_tables(self._tables, self._raw.before(step)))
+        after = net_without(self._ignored, only_tables(self._tables, self._raw.states[step]))
         return values.changes(before, after, briefly=self._briefly)
 
     def _other_updates(self, step: Step) -> str:
         """An update of columns that the story leaves out. It matters, because it sends the whole row."""
         for identity, update in self._raw.effects[step.transaction].updates.items():
             if not self._tables or identity.table.name in self._tables:
-                row = values.identified(identity, self._briefly)
+                row = values.identify_row(identity, self._briefly)
                 columns = ", ".join(update.columns)
                 return f"updates {columns} of {row}" if columns else f"updates {row} with the same values"
         return ""
 
-    def _nothing(self, step: Step) -> str:
+    def _describe_no_change(self, step: Step) -> str:
         """The words for a step that changes none of the values that the story shows."""
         if self._raw.before(step) == self._raw.states[step]:
             return "no row changes"
-        written = only(self._tables, net(self._run.effects[step.transaction].changes))
+        written = only_tables(self._tables, net(self._run.effects[step.transaction].changes))
         tables = sorted({row.table.name for row, _ in written})
         return f"no value of {listed(tables)} changes" if tables else "changes only other columns"
 

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pghc.explore._analysis.counterexample import Counterexample
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._model.history import AnswerForm, Effect, PlayedRun
 from pghc.explore._model.products import POSTGRES, title_of
-from pghc.explore._model.rows import UNCHANGED, State, only
+from pghc.explore._model.rows import UNCHANGED, State, only_tables
 from pghc.explore._model.schedule import REGIONS
 from pghc.explore._report import values
 
@@ -38,8 +38,8 @@ class StoryEnding:
 
     def in_full(self) -> list[str]:
         """One line for each region, and one for each serial order."""
-        ours, theirs = self._our_views(), self._their_views()
-        lines = [self._stopped()] if self._finding == "stops" else []
+        ours, theirs = self._region_views(), self._serial_views()
+        lines = [self._describe_stop()] if self._finding == "stops" else []
         if self._has_equal_names(ours):
             lines += self._differing_values(ours)
             ours = []
@@ -61,8 +61,8 @@ class StoryEnding:
             return []
         if self._finding == "differ":
             return [self._disagreement()]
-        views = [*self._our_views(), *self._their_views()]
-        ours, *theirs = values.contrast([only(self._tables, view.state) for view in views], briefly=True)
+        views = [*self._region_views(), *self._serial_views()]
+        ours, *theirs = values.contrast([only_tables(self._tables, view.state) for view in views], briefly=True)
         if self._finding == "reader":
             return [f"{views[0].heading} {ours}. {self._what_misleads()}"]
         lines = [f"All regions end with {ours}."] if ours else []
@@ -83,7 +83,7 @@ class StoryEnding:
         when = "after this region's earlier states" if shown == "after other states" else "on the way"
         return f"One database gives these results only {orders}, and does not show that {when}."
 
-    def _stopped(self) -> str:
+    def _describe_stop(self) -> str:
         if self._replication == POSTGRES:
             return "Postgres retries without end, and no later transaction passes this link."
         return f"{title_of(self._replication)} cannot resolve this, and no later transaction passes this link."
@@ -113,14 +113,14 @@ class StoryEnding:
         return outcomes.pop() if len(outcomes) == 1 else ""
 
     def _disagreement(self) -> str:
-        ours = self._our_views()
-        states = [only(self._tables, view.state) for view in ours]
+        ours = self._region_views()
+        states = [only_tables(self._tables, view.state) for view in ours]
         if states[0] == states[1]:
             states = self._raw_states()
         one, other = values.contrast(states, briefly=True)
         return f"{ours[0].heading} {one}, and {REGIONS[self._wrong[1].region]} with {other}."
 
-    def _our_views(self) -> list[_TitledRows]:
+    def _region_views(self) -> list[_TitledRows]:
         if self._finding == "stops":
             return []
         views = []
@@ -132,7 +132,7 @@ class StoryEnding:
             )
         return views
 
-    def _their_views(self) -> list[_TitledRows]:
+    def _serial_views(self) -> list[_TitledRows]:
         if self._finding != "reader":
             return [_TitledRows(self._after(run.schedule.orders[0]), run.ends[0], run) for run in self._serial]
         views = []
@@ -151,8 +151,8 @@ class StoryEnding:
 
     def _raw_states(self) -> list[State]:
         """What the regions that differ hold, in Postgres' own values."""
-        states = [without(self._ignored, self._raw.states[step]) for step in self._wrong]
-        shown = [only(self._tables, state) for state in states]
+        states = [net_without(self._ignored, self._raw.states[step]) for step in self._wrong]
+        shown = [only_tables(self._tables, state) for state in states]
         return shown if shown[0] != shown[1] else states
 
     def _with_other_answers(self, runs: Sequence[PlayedRun]) -> list[int]:

@@ -11,7 +11,7 @@ from pghc.explore._analysis.summary import Summary
 from pghc.explore._checker.group_result import GroupResult
 from pghc.explore._model.anomaly import Finding
 from pghc.explore._model.products import POSTGRES, title_of
-from pghc.explore._report.layout import Line, TextSpan, aligned, line
+from pghc.explore._report.layout import Line, TextSpan, align_columns, line
 from pghc.explore._report.values import WORDS
 from pghc.explore._wording import counted, quoted, title
 
@@ -42,7 +42,7 @@ class FindingsTable:
         return [self._rows[key][replication] for key in self._shown if replication in self._rows[key]]
 
     def lines(self) -> list[Line]:
-        return [*aligned(self.cells()), *map(line, self.rest())]
+        return [*align_columns(self.cells()), *map(line, self.rest())]
 
     def rest(self) -> Iterator[str]:
         """A line for each kind of case that has no row."""

@@ -17,7 +17,7 @@ from pghc.explore._model.products import POSTGRES, PRODUCTS, title_of
 from pghc.explore._model.transaction import Transaction
 from pghc.explore._model.warning import Caveat
 from pghc.explore._report import advice, story
-from pghc.explore._report.layout import Line, Paragraph, TextSpan, aligned, bullet, line, tag
+from pghc.explore._report.layout import Line, Paragraph, TextSpan, align_columns, bullet, line, tag
 from pghc.explore._report.once import effect_lines
 from pghc.explore._report.overview import overview_rows, verdict_of
 from pghc.explore._report.plan_text import MOST_LISTED, plan_paragraph
@@ -62,7 +62,7 @@ class Page:
     def paragraphs(self) -> Iterator[Paragraph]:
         summary = self._summary
         if self.is_large:
-            yield Paragraph([line(heading=verdict_of(summary)), *aligned(overview_rows(summary))], is_prose=False)
+            yield Paragraph([line(heading=verdict_of(summary)), *align_columns(overview_rows(summary))], is_prose=False)
         elif summary.why_incomplete:
             yield Paragraph([line(heading=verdict_of(summary))])
         if not self._is_cut:
@@ -79,15 +79,15 @@ class Page:
         """The warnings, what is accepted, the notes, and what has run."""
         if warnings := list(self._warnings()):
             yield Paragraph(warnings)
-        yield from self._accepted()
+        yield from self._accepted_paragraphs()
         yield Paragraph(list(map(line, [*self._notes(), " ".join([self._scope(), *self._next_step()])])))
 
     # The causes
 
     def cause_lines(self, cause: RootCause) -> list[Line]:
         why, cure = map(printable, advice.for_cause(cause))
-        first = line(f" {self._touched(cause)}: {self._finding(cause)}", tag(cause.name))
-        steps = story.told(cause.example, briefly=True) if cause.example else []
+        first = line(f" {self._describe_groups(cause)}: {self._finding(cause)}", tag(cause.name))
+        steps = story.story_lines(cause.example, briefly=True) if cause.example else []
         return [
             first,
             *([TextSpan(step, "data")] for step in steps),
@@ -106,7 +106,7 @@ class Page:
                 [line(f"`--all` and `--html FILE` tell the other {len(others)} causes: {' '.join(others)}")]
             )
 
-    def _touched(self, cause: RootCause) -> str:
+    def _describe_groups(self, cause: RootCause) -> str:
         """The pairs of a cause: a few by name, and many by their operations."""
         if len(cause.groups) <= MOST_LISTED:
             return ", ".join(map(title, cause.groups))
@@ -143,8 +143,8 @@ class Page:
             if outcome.findings["marked"] == "safe":
                 continue
             lines = [line(f"{title(outcome.trial.names)}: unknown")]
-            if example := counterexample.of_group(outcome.worst("marked"), "marked"):
-                lines = [line(heading=story.heading(example)), *map(line, story.told(example, briefly=False))]
+            if example := counterexample.counterexample_of(outcome.worst("marked"), "marked"):
+                lines = [line(heading=story.heading(example)), *map(line, story.story_lines(example, briefly=False))]
             lines.append(line(f"  Causes: {' '.join(map(tag, self._summary.names_in(outcome)))}"))
             lines += [line("  What to do:"), *(bullet(sentence, "  ") for sentence in advice.for_group(outcome))]
             yield Paragraph(lines)
@@ -178,12 +178,12 @@ class Page:
                 yield line(f" Warning: {warning_text(first)}", tag(name))
                 yield line(f"    The other {len(others)} are alike." if len(others) > 1 else "    The other is alike.")
 
-    def _accepted(self) -> Iterator[Paragraph]:
+    def _accepted_paragraphs(self) -> Iterator[Paragraph]:
         summary = self._summary
         texts = []
         for cause in summary.causes:
             if cause.entry:
-                what = f"{tag(cause.name)} {self._touched(cause)}: {WORDS[cause.findings['marked']]}"
+                what = f"{tag(cause.name)} {self._describe_groups(cause)}: {WORDS[cause.findings['marked']]}"
                 texts.append(f"  {what}. Reason: {_one_line(cause.entry.reason)}")
         for warning in summary.warnings:
             if entry := summary.entry_for(warning):

@@ -48,7 +48,7 @@ WORDS: dict[Finding, str] = {
 }
 
 
-def shortened(text: str, longest: int) -> str:
+def shorten(text: str, longest: int) -> str:
     return text if len(text) <= longest else f"{text[: longest // 3]}...{text[-longest // 3 :]}"
 
 
@@ -62,23 +62,25 @@ def changes(before: State, after: State, *, briefly: bool = False) -> str:
         added = [row for row in versions if difference[row] > 0]
         removed = [row for row in versions if difference[row] < 0]
         if len(added) == len(removed) == 1:
-            phrases.append(_update(removed[0], added[0], briefly))
+            phrases.append(_describe_update(removed[0], added[0], briefly))
             continue
         for row in removed:
-            phrases.append(f"deletes {identified(row, briefly)}")
+            phrases.append(f"deletes {identify_row(row, briefly)}")
         for row in added:
-            phrases.append(f"inserts {_row(row, _telling(row) if briefly else _filled(row), briefly)}")
+            phrases.append(
+                f"inserts {_row(row, _informative_columns(row) if briefly else _filled_columns(row), briefly)}"
+            )
     return _some(phrases)
 
 
-def identified(row: TableRow, briefly: bool) -> str:
+def identify_row(row: TableRow, briefly: bool) -> str:
     """The row's table and its key. Without a key, that is the whole row."""
     return _row(row, () if row.table.key else row.table.columns, briefly)
 
 
 def answer(given: Answer) -> str:
     text = _whole_answer(given, briefly=False)
-    return shortened(text, LONGEST_ANSWER) if given.form is AnswerForm.VALUE else text
+    return shorten(text, LONGEST_ANSWER) if given.form is AnswerForm.VALUE else text
 
 
 def some_fields(fields: Iterable[str | Field]) -> str:
@@ -155,25 +157,25 @@ def contrast(states: Sequence[State], *, briefly: bool = False) -> list[str]:
     ``briefly``: if they differ only in the values of one row, give those values without the row's name.
     """
     if briefly and (versions := _versions_of_one_row(states)):
-        return [_cells(_fields_of(row, _varying(versions)), briefly) for row in versions]
+        return [_cells(_fields_of(row, _varying_columns(versions)), briefly) for row in versions]
     present: list[list[str]] = [[] for _ in states]
     missing: list[list[str]] = [[] for _ in states] if briefly else present
     for identity, versions in _by_identity(_rows_of(states)).items():
         copies = _copies(states, versions)
         if all(held == copies[0] for held in copies):
             continue
-        columns = _varying(list(chain(*copies))) if identity.table.key else identity.table.columns
+        columns = _varying_columns(list(chain(*copies))) if identity.table.key else identity.table.columns
         for index, held in enumerate(copies):
             if held:
                 present[index].append(
                     " and ".join(_times(count, _row(row, columns, briefly)) for row, count in held.items())
                 )
             else:
-                missing[index].append(f"no {identified(identity, briefly)}")
-    return list(map(_but, present, missing) if briefly else map(_some, present))
+                missing[index].append(f"no {identify_row(identity, briefly)}")
+    return list(map(_join_with_but, present, missing) if briefly else map(_some, present))
 
 
-def _but(present: Sequence[str], missing: Sequence[str]) -> str:
+def _join_with_but(present: Sequence[str], missing: Sequence[str]) -> str:
     """Join the present and the missing rows, as in "review (id=7), but no item (id=2)"."""
     return ", but ".join(_some(part, " and ") for part in (present, missing) if part)
 
@@ -212,9 +214,9 @@ def _times(count: int, text: str) -> str:
     return f"{count} times {text}" if count > 1 else text
 
 
-def _update(old: TableRow, new: TableRow, briefly: bool) -> str:
+def _describe_update(old: TableRow, new: TableRow, briefly: bool) -> str:
     cells = []
-    for column, value in _fields_of(new, _varying([old, new])):
+    for column, value in _fields_of(new, _varying_columns([old, new])):
         before, after = _value(old.cells[column.name], column, briefly), _value(value, column, briefly)
         cells.append(f"{printable(column.name)} {before} -> {after}")
     return f"{_row(new, (), briefly)} has {', '.join(cells)}"
@@ -227,17 +229,17 @@ def _by_identity(rows: Iterable[TableRow]) -> Mapping[TableRow, list[TableRow]]:
     return found
 
 
-def _filled(row: TableRow) -> list[str]:
+def _filled_columns(row: TableRow) -> list[str]:
     return [name for name, value in row.cells.items() if value not in (None, IGNORED)]
 
 
-def _telling(row: TableRow) -> list[str]:
+def _informative_columns(row: TableRow) -> list[str]:
     """The first few columns that the transaction has chosen. Times and new UUIDs tell a reader little."""
     chosen = [name for name, value in row.cells.items() if value and not only_symbol(value)]
     return [name for name in chosen if name not in row.table.key][:FEW_COLUMNS]
 
 
-def _varying(versions: Sequence[TableRow]) -> list[str]:
+def _varying_columns(versions: Sequence[TableRow]) -> list[str]:
     columns = []
     for name in versions[0].table.columns:
         values = {row.cells[name] for row in versions}
@@ -269,7 +271,7 @@ def _value(value: Value, where: Field, briefly: bool) -> str:
     text = text_of(value, where, briefly=briefly)
     if only_symbol(value):
         return printable(text)
-    text = printable(shortened(text, LONGEST_VALUE))
+    text = printable(shorten(text, LONGEST_VALUE))
     return text if is_number(value) else f"'{text}'"
 
 

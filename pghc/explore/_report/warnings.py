@@ -136,7 +136,7 @@ def warning_text(warning: Caveat) -> str:
         answer=values.answer(warning.answer),
         commits=warning.commits,
     )
-    statement = values.shortened(printable(" ".join(warning.statement.split())), LONGEST_STATEMENT)
+    statement = values.shorten(printable(" ".join(warning.statement.split())), LONGEST_STATEMENT)
     return printable(text) + (statement and f"\n    {statement}") + warning.output
 
 

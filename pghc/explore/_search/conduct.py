@@ -9,7 +9,7 @@ from functools import partial
 from itertools import chain
 from typing import Literal, NamedTuple
 
-from pghc.explore._checker.ignored_columns import without
+from pghc.explore._checker.ignored_columns import net_without
 from pghc.explore._checker.present_time import exact_offsets, in_days
 from pghc.explore._model.history import Effect
 from pghc.explore._model.rows import StartState, TableRow, net
@@ -70,7 +70,7 @@ def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], co
         return with_symbols(value, partial(in_days, clock=effect.clock))
 
     changes = net((row.rewritten(coarse), count) for row, count in effect.changes)
-    seen = Effect(tuple(without(ignored, changes)), effect.answer.rewritten(coarse))
+    seen = Effect(tuple(net_without(ignored, changes)), effect.answer.rewritten(coarse))
     values = _values(seen)
     for table, rows in Counter(row.table.name for row, _ in effect.changes).items():
         values[table] = {str(rows)}

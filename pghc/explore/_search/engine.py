@@ -10,7 +10,7 @@ from pghc.explore._checker.serializability import Check
 from pghc.explore._checker.survey import Survey
 from pghc.explore._model.anomaly import rank
 from pghc.explore._model.evidence import PlayedGroup, Reach, SearchEvidence
-from pghc.explore._model.groups import Groups, joined, share_a_group
+from pghc.explore._model.groups import Groups, join_groups, share_a_group
 from pghc.explore._model.rows import FIRST_ROWS, TableRow
 from pghc.explore._model.schedule import Schedule, anywhere
 from pghc.explore._model.transaction import Transaction
@@ -41,7 +41,7 @@ class Search:
         #: From the first collision on, all groups run with ranges. Otherwise it would hide their findings.
         self._has_ranges = ranges
         self._collision: Check | None = None
-        self._checks = unplayed(groups, regions.replication, ignored)
+        self._checks = unplayed_checks(groups, regions.replication, ignored)
         self._footprints: dict[str, Footprint] = {}
         self._numbered: dict[Column, TableRow] = {}
         self._draws: dict[str, frozenset[str]] = {}
@@ -56,7 +56,7 @@ class Search:
         for position, player in sorted(enumerate(players), key=lambda item: not item[1].unplayed.is_one_twice):
             self._listener.begins(title(player.unplayed.names))
             self._checks[position] = self._explore(player)
-            self._tell(self._checks[position])
+            self._report_finding(self._checks[position])
         if self._has_ranges:
             trials = sorted((check.trial for check in self._checks), key=lambda trial: not trial.is_one_twice)
             self._numbered |= self._numbering.columns_in(trials)
@@ -83,7 +83,7 @@ class Search:
                 player = GroupPlayer(self._regions, start, pair, anywhere(2), self._ignored)
                 may_skip = one != other and one in self._footprints and other in self._footprints
                 self._checks.append(self._check(player, lambda: None, may_skip=may_skip))
-                self._tell(self._checks[-1])
+                self._report_finding(self._checks[-1])
                 groups = _with_order_for(self._checks[-1], groups)
             self._listener.advances()
         if self._has_ranges:
@@ -100,7 +100,7 @@ class Search:
         )
         return Survey(evidence, self._checks, self._collision)
 
-    def _tell(self, check: Check) -> None:
+    def _report_finding(self, check: Check) -> None:
         finding = check.finding(check.trial.deliveries["marked"])
         if finding != "safe":
             self._listener.finds(check.trial, finding)
@@ -137,15 +137,15 @@ class Search:
         ):
             return check
         self._collision, self._has_ranges = check, True
-        self._tell(check)
+        self._report_finding(check)
         return ranged
 
 
-def unplayed(groups: Sequence[Group], replication: str, ignored: frozenset[Column] = frozenset()) -> list[Check]:
+def unplayed_checks(groups: Sequence[Group], replication: str, ignored: frozenset[Column] = frozenset()) -> list[Check]:
     """The checks of groups that cover no schedule yet."""
     return [Check(PlayedGroup(transactions, replication=replication), ignored) for transactions, _ in groups]
 
 
 def _with_order_for(check: Check, groups: Groups) -> Groups:
     """The groups, with the check's transactions joined into one unless they are safe."""
-    return groups if check.finding(lambda _: True) == "safe" else joined(groups, check.trial.names)
+    return groups if check.finding(lambda _: True) == "safe" else join_groups(groups, check.trial.names)

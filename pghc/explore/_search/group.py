@@ -10,7 +10,7 @@ from itertools import chain, permutations
 
 from pghc.errors import BadInput
 from pghc.explore._checker.present_time import LONG_GAP
-from pghc.explore._checker.refinement import Need, judged
+from pghc.explore._checker.refinement import Need, judge_trial
 from pghc.explore._checker.serializability import Check
 from pghc.explore._model.evidence import PlayedGroup, Ranges, Runs
 from pghc.explore._model.history import PlayedRun, effects_of
@@ -49,14 +49,14 @@ class GroupPlayer:
         """
         trial, larger = self._first_pass(with_ranges, draws)
         done = set() if larger else {Need.TABLES_IN_ORDER}
-        while isinstance(answer := judged(trial, self._ignored, done, may_skip=may_skip), Need):
+        while isinstance(answer := judge_trial(trial, self._ignored, done, may_skip=may_skip), Need):
             if answer is Need.TABLES_IN_ORDER:
                 self._regions.keep_in_order(larger)
                 trial, larger = self._first_pass(with_ranges, draws)
                 done = set() if larger else {answer}
                 played, may_skip = lambda: None, False
             else:
-                trial = self._with(answer, trial, larger, played)
+                trial = self._extend_trial(answer, trial, larger, played)
                 done.add(answer)
         return answer
 
@@ -76,7 +76,9 @@ class GroupPlayer:
             runs = self._pass_in_order(larger, ranges)
         return replace(self.unplayed, runs=Runs([runs]), shared=tuple(users), ranges=ranges), larger
 
-    def _with(self, need: Need, trial: PlayedGroup, larger: set[str], played: Callable[[], None]) -> PlayedGroup:
+    def _extend_trial(
+        self, need: Need, trial: PlayedGroup, larger: set[str], played: Callable[[], None]
+    ) -> PlayedGroup:
         """The trial with these further runs."""
         passes, replicated = list(trial.runs.passes), list(trial.runs.replicated)
         match need:
@@ -123,10 +125,10 @@ class GroupPlayer:
         self, schedules: Sequence[Schedule], ranges: Ranges, runs: list[PlayedRun], played: Callable[[], None]
     ) -> None:
         for schedule in schedules:
-            runs.append(self._play(schedule, ranges, like=self._alike(schedule, runs)))
+            runs.append(self._play(schedule, ranges, like=self._replayable_run(schedule, runs)))
             played()
 
-    def _alike(self, schedule: Schedule, runs: Sequence[PlayedRun]) -> PlayedRun | None:
+    def _replayable_run(self, schedule: Schedule, runs: Sequence[PlayedRun]) -> PlayedRun | None:
         """A run in which all operations have run in the same order, and on the same rows, as they will here."""
         if not all(transaction.operation for transaction in self.unplayed.transactions):
             return None

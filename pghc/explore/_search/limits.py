@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 
-from pghc.explore._checker.ignored_columns import hidden, without
+from pghc.explore._checker.ignored_columns import hide_if_ignored, net_without
 from pghc.explore._model.evidence import PossibleLimit
 from pghc.explore._model.rows import StartState, TableRow
 from pghc.explore._model.transaction import Transaction
@@ -27,9 +27,9 @@ def limits_beyond(
     """
 
     def identities(rows: Iterable[TableRow]) -> set[TableRow]:
-        return {row.rewritten(partial(hidden, ignored)).identity for row in rows}
+        return {row.rewritten(partial(hide_if_ignored, ignored)).identity for row in rows}
 
-    def counted(reader: Transaction, state: StartState, rows: set[TableRow], least: int) -> set[str]:
+    def counted_tables(reader: Transaction, state: StartState, rows: set[TableRow], least: int) -> set[str]:
         """The tables in which the reader may look at so many of these rows, without writing them."""
         tables = _tables_with(rows, least) & sampler.queried[reader.name]
         effect = sampler.watched(state, reader, tables) if tables else None
@@ -41,14 +41,14 @@ def limits_beyond(
 
     writers = [transaction for transaction in transactions if sampler.usage[transaction.name].writes]
     for writer, start, end in stretches:
-        difference = without(ignored, [*end.changes, *((row, -count) for row, count in start.changes)])
+        difference = net_without(ignored, [*end.changes, *((row, -count) for row, count in start.changes)])
         replaced = {row.identity for row, count in difference if count < 0}
         inserted = {row.identity for row, _ in difference} - replaced
         for reader in writers:
-            tables = counted(reader, end, inserted, least=1)
+            tables = counted_tables(reader, end, inserted, least=1)
             # The reader may count the free seats or the occupied seats. Reading one row is only a look-up.
             for state in (start, end):
-                tables |= counted(reader, state, replaced, least=2)
+                tables |= counted_tables(reader, state, replaced, least=2)
             for table in sorted(tables):
                 yield PossibleLimit(reader.name, writer, table)
 

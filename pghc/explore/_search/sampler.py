@@ -51,7 +51,7 @@ class Sampler:
     def steps(self) -> int:
         return len(self._samples)
 
-    def begin(self) -> list[Sample]:
+    def sample_first_rows(self) -> list[Sample]:
         """Run each transaction on the first rows."""
         firsts = [self.sample(FIRST_ROWS, transaction) for transaction in self._transactions]
         for transaction, first in zip(self._transactions, firsts, strict=True):
@@ -62,10 +62,10 @@ class Sampler:
     def sample(self, state: StartState, transaction: Transaction) -> Sample:
         key = key_of(state), transaction.name, transaction.client
         if key not in self._samples:
-            effect, after = self._try(state, transaction)
+            effect, after = self._try_step(state, transaction)
             if is_ambiguous(effect):
                 time.sleep(2 * BLUR_SECONDS)
-                effect, after = self._try(state, transaction)
+                effect, after = self._try_step(state, transaction)
             self._note_tables(transaction.name, effect)
             of_others = [rows for name, rows in self.replaced.items() if name != transaction.name]
             self._samples[key] = sample_of(effect, after, self._ignored, set[TableRow]().union(*of_others))
@@ -117,7 +117,7 @@ class Sampler:
             if effect.reads.may_include(table) and any(alias.lower() in words for _, alias in aliases):
                 self.queried[name].add(table)
 
-    def _try(self, state: StartState, transaction: Transaction) -> tuple[Effect, StartState]:
+    def _try_step(self, state: StartState, transaction: Transaction) -> tuple[Effect, StartState]:
         """Run the transaction on the state. Record a refusal, and return it as a failure.
 
         If a transaction cannot be judged on this state, the others still can.

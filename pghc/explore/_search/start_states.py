@@ -131,7 +131,7 @@ class StartStateSearch:
 
     def _survey_first_rows(self) -> None:
         """Learn each transaction's noise and whether its client matters, and add the leads with one client."""
-        firsts = self._sampler.begin()
+        firsts = self._sampler.sample_first_rows()
         picking_rows = set()
         for transaction, first in zip(self._transactions, firsts, strict=True):
             again = self._sampler.sample(FIRST_ROWS, transaction)
@@ -154,7 +154,7 @@ class StartStateSearch:
             if (names <= self._with_client and mine.writes & theirs.writes) or (
                 names & picking_rows and mine.meets(theirs)
             ):
-                self._lead(self._meetings, _StateWalk(FIRST_ROWS, one, is_one_client=True), other)
+                self._add_lead(self._meetings, _StateWalk(FIRST_ROWS, one, is_one_client=True), other)
 
     def _walk(self, walk: _StateWalk) -> None:
         """Repeat the walker, and follow up each step at which it or a user of its tables behaves otherwise."""
@@ -208,13 +208,13 @@ class StartStateSearch:
             change = other.name, after.conduct, changed
             if not (before.effect.changes or after.effect.changes):
                 if self._is_new(other.name, after.conduct):  # a reader must be tested once
-                    self._lead(self._meetings, just_before, other)
+                    self._add_lead(self._meetings, just_before, other)
                 continue
             if self._is_new(walk.walker.name, walk.is_one_client, before.conduct, *change):
-                self._lead(self._meetings, just_before, other)
+                self._add_lead(self._meetings, just_before, other)
                 self._add_neighbours(just_before._replace(walker=other))
             if self._is_new(*change):
-                self._found(_StateWalk(states[step], other, walk.is_one_client))
+                self._follow_new_behaviour(_StateWalk(states[step], other, walk.is_one_client))
                 self._add_rivals(just_before, other)
 
     def _mix(self) -> None:
@@ -262,7 +262,7 @@ class StartStateSearch:
             self._crossings.append(_Crossing(turns[turn - 1], turns[turn].start, changed))
             if self._is_new(name, after.conduct, changed):
                 self._add_neighbours(turns[turn - 1])
-                self._found(turns[turn])
+                self._follow_new_behaviour(turns[turn])
 
     def _add_crossing(self, walk: _StateWalk, end: StartState, changed: frozenset[Part]) -> None:
         """Add a lead for each step between the walk's start and ``end`` that crosses a threshold of the walker."""
@@ -272,7 +272,7 @@ class StartStateSearch:
         for step, before, after, parts in series.thresholds([len(states) - 1], changed):
             crosser = next(other for other in self._transactions if other.name == states[step].path[-1].name)
             if self._is_new(crosser.name, name, (before.conduct, after.conduct, parts)):
-                self._lead(self._meetings, _StateWalk(states[step - 1], crosser), walk.walker)
+                self._add_lead(self._meetings, _StateWalk(states[step - 1], crosser), walk.walker)
 
     def _add_neighbours(self, walk: _StateWalk) -> None:
         """Add leads for the pairs of the walker with all that can meet it at the walk's start."""
@@ -281,9 +281,9 @@ class StartStateSearch:
             return
         for other in self._transactions:
             if own.meets(self._usage[other.name]) and self._sampler.writes(state, other):
-                self._lead(self._neighbours, walk, other)
+                self._add_lead(self._neighbours, walk, other)
 
-    def _found(self, walk: _StateWalk) -> None:
+    def _follow_new_behaviour(self, walk: _StateWalk) -> None:
         """Add leads and queue further walks, because the walker behaves in a new way at the walk's start."""
         self._add_neighbours(walk)
         self._reorder(walk)
@@ -317,7 +317,7 @@ class StartStateSearch:
                 states = self._sampler.states_along(start, own)
                 self._compare(_StateWalk(start, last, walk.is_one_client), states, walk.walker, [len(states) - 1])
 
-    def _lead(self, leads: dict[Hashable, Lead], walk: _StateWalk, other: Transaction) -> None:
+    def _add_lead(self, leads: dict[Hashable, Lead], walk: _StateWalk, other: Transaction) -> None:
         first, second = sorted([walk.walker, other], key=self._transactions.index)
         if walk.is_one_client and second.name in self._with_client:
             second = replace(second, client=1)

@@ -101,10 +101,10 @@ def excerpt(text: str) -> str:
     left_out = len(lines) - FIRST_LINES - LAST_LINES
     if left_out > 1:
         lines[FIRST_LINES:-LAST_LINES] = ["... The check hides the lines in between."]
-    return "\n".join(map(_shortened, lines))
+    return "\n".join(map(_shorten_line, lines))
 
 
-def _shortened(line: str) -> str:
+def _shorten_line(line: str) -> str:
     return line if len(line) <= LINE_CHARACTERS else f"{line[:LINE_CHARACTERS]} ..."
 
 
@@ -112,7 +112,7 @@ def _shortened(line: str) -> str:
 def held_back(tell: Callable[[str], None]) -> Iterator[Output]:
     """Collect what the block prints or logs in any thread, and what it displays in this one."""
     output = Output(tell)
-    with output, _logging_to(output), redirect_stdout(output), redirect_stderr(output), _as_text(output):
+    with output, _logging_to(output), redirect_stdout(output), redirect_stderr(output), _displays_as_text(output):
         _outputs.append(output)
         try:
             yield output
@@ -133,7 +133,7 @@ def _logging_to(output: Output) -> Iterator[None]:
 
 
 @contextmanager
-def _as_text(output: Output) -> Iterator[None]:
+def _displays_as_text(output: Output) -> Iterator[None]:
     """Let `display` print, as it does outside a notebook."""
     shell = current_shell()
     if getattr(shell, "kernel", None) is None:

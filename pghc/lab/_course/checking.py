@@ -188,7 +188,7 @@ def _attempt(
     with allowing_debuggers(), progress_line.if_long("checking") as tell, held_back(tell) as output, without_notes():
         result = _result_of(lambda: examine(*args, **kwargs), answers)
     if remember:
-        _remember(answers, result)
+        _remember_if_red(answers, result)
     if result.passed is False:
         return replace(result, printed=output.text())
     if result.passed and output.was_used:
@@ -196,7 +196,7 @@ def _attempt(
     return result
 
 
-def _remember(answers: list[object], result: Result) -> None:
+def _remember_if_red(answers: list[object], result: Result) -> None:
     """Record whether the last check of these answers was red."""
     for answer in answers:
         if result.passed is False:

@@ -69,10 +69,10 @@ class _CallTimer:
             return
         seconds = time.monotonic() - self._since
         if seconds > SECONDS or time.thread_time() - self._processor_since > PROCESSOR_SECONDS:
-            raise Endless(f"{_described(call)} was stopped after {seconds:.0f} s. Give each of its loops an end.")
+            raise Endless(f"{_describe_call(call)} was stopped after {seconds:.0f} s. Give each of its loops an end.")
 
 
-def _described(call: FrameType) -> str:
+def _describe_call(call: FrameType) -> str:
     """The call with the current values of its arguments."""
     names = inspect.getargvalues(call).args
     arguments = [f"{name}={shorten(repr(call.f_locals.get(name)), 200)}" for name in names]

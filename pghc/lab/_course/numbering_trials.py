@@ -89,18 +89,20 @@ class Trials:
     def paused(self) -> None:
         """Pause a request after its first call, the next request after its second call, and so on."""
         for at in range(1, MOST_CALLS + 1):
-            if not self._interrupted(Interruption(at)):
+            if not self._run_interrupted(Interruption(at)):
                 break
 
     def lost(self) -> None:
         """Each change in ZooKeeper in turn loses its reply, and then its request."""
         for at in range(1, MOST_CALLS + 1):
-            if not (self._interrupted(Interruption(at, "reply")) and self._interrupted(Interruption(at, "request"))):
+            if not (
+                self._run_interrupted(Interruption(at, "reply")) and self._run_interrupted(Interruption(at, "request"))
+            ):
                 break
         if not self.interruptions:
             raise Wrong("Your function changes nothing in ZooKeeper. Real regions do not share Python variables.")
 
-    def _interrupted(self, interruption: Interruption) -> bool:
+    def _run_interrupted(self, interruption: Interruption) -> bool:
         """Run a trial with this interruption. Returns whether the function made enough calls to reach it."""
         victim = self._clients[0]
         request = next(self._ids)
@@ -110,13 +112,13 @@ class Trials:
             future.add_done_callback(lambda _: interruption.reached.set())
             is_set_within(interruption.reached, ANSWER_SECONDS)
             if interruption.call:
-                self._meanwhile(victim, request, interruption)
+                self._overtake(victim, request, interruption)
             interruption.resumed.set()
             self._finish(victim, request, future)
             victim.interruption = None
         return interruption.call is not None
 
-    def _meanwhile(self, victim: Client, request: str, interruption: Interruption) -> None:
+    def _overtake(self, victim: Client, request: str, interruption: Interruption) -> None:
         """Let other clients make requests while ``victim`` is interrupted."""
         self.interruptions += 1
         what = f"loses the {interruption.lose} of" if interruption.lose else "is paused after"
@@ -146,13 +148,13 @@ class Trials:
         self._finish(client, request, self._start(client, request))
 
     def _start(self, client: Client, request: str) -> Future[object]:
-        def attempts() -> object:
+        def call_with_retries() -> object:
             for _ in range(ATTEMPTS - 1):
                 with suppress(ConnectionLoss, SessionExpiredError):
                     return self._function(client, request)
             return self._function(client, request)
 
-        return in_thread(attempts)
+        return in_thread(call_with_retries)
 
     def _finish(self, client: Client, request: str, future: Future[object]) -> None:
         """Wait for a request's number and record it. Raises `Wrong` if the call fails or the number is wrong."""

@@ -14,7 +14,7 @@ from typing import Any, Protocol, TypeVar
 from kazoo.client import KazooClient, TransactionRequest
 from kazoo.exceptions import KazooException
 
-from pghc.plumbing.zookeeper import _Threads
+from pghc.plumbing.zookeeper import _UntracedThreads
 
 T = TypeVar("T")
 
@@ -45,7 +45,7 @@ def _run_in_kazoo(work: Callable[[], T]) -> T:
         _thread.is_in_kazoo = False
 
 
-class _MarkingHandler(_Threads):
+class _MarkingHandler(_UntracedThreads):
     """A kazoo handler that marks its threads as kazoo's own, so that their requests bypass the watcher."""
 
     def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:

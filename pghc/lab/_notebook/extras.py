@@ -36,7 +36,9 @@ def needs_lab(what: str) -> Iterator[None]:
             message = f"{what} needs a package that is not installed: {package}. {remedy('lab')}"
             raise ModuleNotFoundError(message, name=package) from None
         raise
-    if hidden := hidden_packages.among(set(sys.modules) - before):  # it may be a working copy of the package
+    if hidden := hidden_packages.describe_hiding_files(
+        set(sys.modules) - before
+    ):  # it may be a working copy of the package
         warnings.warn(f"{what} may fail, because {hidden}. {hidden_packages.REMEDY}", stacklevel=3)
 
 

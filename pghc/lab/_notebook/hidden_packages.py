@@ -14,16 +14,16 @@ REMEDY = "Give yours another name, and restart the kernel or program."
 
 def explain(error: Exception) -> str | None:
     """A clause that names the user's files behind the error. None if the error has another cause."""
-    importing = _being_imported(error)
+    importing = _failed_imports(error)
     if isinstance(error, ModuleNotFoundError) and error.name:
-        return among([*importing, error.name])
+        return describe_hiding_files([*importing, error.name])
     if not importing and not isinstance(error, ImportError | AttributeError):
         return None
     # The error may not name the module: psycopg, for one, reports only that it has no library
-    return among([*importing, *sys.modules])
+    return describe_hiding_files([*importing, *sys.modules])
 
 
-def among(modules: Iterable[str]) -> str | None:
+def describe_hiding_files(modules: Iterable[str]) -> str | None:
     """A clause that names the user's files that hide these modules. None if no file does."""
     installed = [folder for folder in sys.path if _holds_installed(Path(folder))]
     own = [folder for folder in sys.path if folder not in installed]
@@ -47,11 +47,11 @@ def _holds_installed(folder: Path) -> bool:
     return folder.name in ("site-packages", "dist-packages") or folder.is_relative_to(sysconfig.get_path("stdlib"))
 
 
-def _being_imported(error: BaseException) -> list[str]:
+def _failed_imports(error: BaseException) -> list[str]:
     """The modules whose import the error has ended. Python has removed them from `sys.modules`."""
     frames = [frame for frame, _ in walk_tb(error.__traceback__) if frame.f_code.co_name == "<module>"]
     names = [frame.f_globals.get("__name__", "") for frame in frames]
     if isinstance(error, SyntaxError) and error.filename:
         file = Path(error.filename)
         names.append(file.parent.name if file.stem == "__init__" else file.stem)
-    return names + (_being_imported(error.__context__) if error.__context__ else [])
+    return names + (_failed_imports(error.__context__) if error.__context__ else [])

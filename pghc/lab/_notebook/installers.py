@@ -20,11 +20,11 @@ def command(installed: Distribution, extra: str) -> str:
     if (environment / "pipx_metadata.json").exists():
         return f"pipx runpip {shlex.quote(environment.name)} install {by_name}"
     if (environment / "uv-receipt.toml").exists():
-        return f"uv tool install {_by_origin(installed, extra)}"
+        return f"uv tool install {_requirement_with_origin(installed, extra)}"
     if find_spec("pip"):
         return f"{python} -m pip install {by_name}"
     if _is_made_by_uv(environment):
-        return f"uv pip install --python {python} {_by_origin(installed, extra)}"
+        return f"uv pip install --python {python} {_requirement_with_origin(installed, extra)}"
     return f"{python} -m ensurepip && {python} -m pip install {by_name}"
 
 
@@ -33,7 +33,7 @@ def _is_made_by_uv(environment: Path) -> bool:
     return settings.exists() and any(line.startswith("uv =") for line in settings.read_text().splitlines())
 
 
-def _by_origin(installed: Distribution, extra: str) -> str:
+def _requirement_with_origin(installed: Distribution, extra: str) -> str:
     """The requirement with the wheel, folder or repository that the installer has recorded (PEP 610)."""
     origin = json.loads(installed.read_text("direct_url.json") or "{}")
     if not origin:

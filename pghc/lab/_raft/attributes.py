@@ -32,14 +32,14 @@ def copy_attributes(server: object) -> dict[str, object]:
     for name in _INTERFACE:
         with suppress(Exception):  # it may be missing, or a property that fails
             found[name] = getattr(server, name)
-    return {name: _plain(value, (server,)) for name, value in found.items()}
+    return {name: _copy_as_plain_data(value, (server,)) for name, value in found.items()}
 
 
 def _is_device(value: object) -> bool:
     return callable(value) or isinstance(value, Clock | MemoryDisk)
 
 
-def _plain(value: object, outer: tuple[object, ...]) -> object:
+def _copy_as_plain_data(value: object, outer: tuple[object, ...]) -> object:
     """A deep copy of ``value`` as lists, dictionaries and scalars. ``outer``: the objects that contain it."""
     if isinstance(value, str | bytes | Number | Enum | None):
         return value
@@ -47,11 +47,11 @@ def _plain(value: object, outer: tuple[object, ...]) -> object:
         return "..."
     outer = (*outer, value)
     if isinstance(value, Mapping):
-        return {key: _plain(item, outer) for key, item in value.items()}
+        return {key: _copy_as_plain_data(item, outer) for key, item in value.items()}
     if isinstance(value, set | frozenset):  # sorted, so that each process shows the same
-        return sorted((_plain(item, outer) for item in value), key=repr)
+        return sorted((_copy_as_plain_data(item, outer) for item in value), key=repr)
     if isinstance(value, list | tuple | deque):
-        return [_plain(item, outer) for item in value]
+        return [_copy_as_plain_data(item, outer) for item in value]
     if type(value).__module__ in ("logging", "threading", "_thread", "builtins", "random"):  # tools, not state
         return type(value).__name__
-    return _plain(attributes_of(value), outer) or type(value).__name__
+    return _copy_as_plain_data(attributes_of(value), outer) or type(value).__name__

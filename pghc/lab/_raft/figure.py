@@ -11,7 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.patches import Patch, Rectangle
 
 from pghc.lab._raft.entries import RaftEntry
-from pghc.lab._raft.moments import Moment, Shown
+from pghc.lab._raft.moments import Moment, ShownServer
 from pghc.lab.colours import GREY, INK, RED
 from pghc.lab.plots._marks import legend_below
 from pghc.lab.plots.base import Plot
@@ -41,7 +41,7 @@ ROOMY = Sizes(0.62, 0.44)
 COMPACT = Sizes(0.495, 0.38, positions=6, height=16.0)
 
 
-def logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> Plot:
+def draw_logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> Plot:
     """Draw the servers' logs, with a panel for each moment.
 
     If the moments need more than the height of ``sizes``, only the text alternative has all of them.
@@ -73,8 +73,8 @@ def logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> Plot:
         axes.set_xlim(left, max((inches - _NAMES) / sizes.box - 0.3, width + 0.1))
         axes.set_ylim(size - 0.4, -0.55)
         axes.set_title(_title(moment, inches), loc="left", fontsize=9, color=RED if moment.damage else INK)
-        _panel(axes, moment, left, _positions(moment, width))
-    _legend(plot, shown)
+        _draw_panel(axes, moment, left, _positions(moment, width))
+    _draw_legend(plot, shown)
     if len(shown) < len(moments):
         heading += f" ({len(shown)} of {len(moments)} panels; the trace has every step)"
     return plot.state(heading, alt)
@@ -99,7 +99,7 @@ def _least_needed(moments: Sequence[Moment]) -> int:
     return min(range(len(moments)), key=worth)
 
 
-def _leaders(servers: Sequence[Shown]) -> set[tuple[str, int]]:
+def _leaders(servers: Sequence[ShownServer]) -> set[tuple[str, int]]:
     return {(server.name, server.term) for server in servers if server.role == "leader"}
 
 
@@ -110,7 +110,7 @@ def _positions(moment: Moment, count: int) -> range:
     return range(first, first + max(count, 1))
 
 
-def _legend(plot: Plot, moments: Sequence[Moment]) -> None:
+def _draw_legend(plot: Plot, moments: Sequence[Moment]) -> None:
     marks = [
         Patch(facecolor="white", edgecolor=GREY, label="entry"),
         Patch(facecolor="white", edgecolor=INK, linewidth=2.2, label="entry that some server has committed"),
@@ -123,17 +123,19 @@ def _legend(plot: Plot, moments: Sequence[Moment]) -> None:
     legend_below(plot, handles=marks, ncols=len(marks))
 
 
-def _panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
+def _draw_panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
     if moment.damage:
         axes.add_patch(Rectangle((0, 0), 1, 1, transform=axes.transAxes, color=RED, alpha=0.09, linewidth=0, zorder=0))
     for row, server in enumerate(moment.servers):
-        _name(axes, left, row, server)
+        _draw_server_label(axes, left, row, server)
         axes.plot([-0.04, -0.04], [row - 0.42, row + 0.42], color=GREY, linewidth=0.8)
         if 0 < len(server.log) < positions[0]:
             axes.text(0.1, row, f"ends at position {len(server.log)}", va="center", fontsize=8, color="#666666")
         for position, entry in enumerate(server.log, 1):
             if position in positions:
-                _box(axes, positions.index(position), row, entry, committed=(position, entry) in moment.committed)
+                _draw_entry(
+                    axes, positions.index(position), row, entry, committed=(position, entry) in moment.committed
+                )
         if replaced := len([position for position in positions if position <= server.dropped]):
             axes.add_patch(Rectangle((0, row - 0.5), replaced, 1, color=_SNAPSHOT, linewidth=0, zorder=3.5))
     longest = max(len(server.log) for server in moment.servers)
@@ -150,7 +152,7 @@ def _panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
         axes.add_patch(Rectangle(corner, 1, 0.96, fill=False, edgecolor=RED, linewidth=2.4, linestyle="--", zorder=4))
 
 
-def _name(axes: Axes, left: float, row: int, server: Shown) -> None:
+def _draw_server_label(axes: Axes, left: float, row: int, server: ShownServer) -> None:
     leads = server.role.startswith("leader")
     colour = GREY if server.role == "dead" else INK
     axes.text(left, row - 0.02, server.name, fontsize=9, color=colour, fontweight="bold" if leads else "normal")
@@ -159,7 +161,7 @@ def _name(axes: Axes, left: float, row: int, server: Shown) -> None:
     axes.text(left, row + 0.08, server.state, fontsize=7, va="top", color=INK if leads else "#666666")
 
 
-def _box(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed: bool) -> None:
+def _draw_entry(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed: bool) -> None:
     if not entry.request:
         axes.text(index + 0.5, row, "snap-\nshot", ha="center", va="center", fontsize=7, color="#666666")
         return

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pghc.lab._raft.entries import Log, RaftEntry, show
 
 
-class Shown(NamedTuple):
+class ShownServer(NamedTuple):
     """A server as a figure shows it."""
 
     name: str
@@ -32,7 +32,7 @@ class Moment(NamedTuple):
     """
 
     text: str
-    servers: Sequence[Shown]
+    servers: Sequence[ShownServer]
     committed: Collection[tuple[int, RaftEntry]]
     message: tuple[int, int] | None = None
     lost: Sequence[tuple[int, int]] = ()
@@ -44,7 +44,7 @@ class Moment(NamedTuple):
         return f"{self.text}: {logs}." + (f" {self.damage}." if self.damage else "")
 
 
-def loss(entry: RaftEntry, position: int, leader: Shown) -> str:
+def describe_loss(entry: RaftEntry, position: int, leader: ShownServer) -> str:
     """The heading of a figure in which ``leader`` lacks a committed entry."""
     committed = f"“{entry.request}” was committed at position {position}"
     return f"{committed}, but {leader.name} leads term {leader.term} without it"

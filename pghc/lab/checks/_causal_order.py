@@ -38,7 +38,7 @@ class DeliveryCase(NamedTuple):
         return [each for each in REGIONS if each != self.sender and self.delivered[each] < self.stamp[each]]
 
 
-def _answer(stamp: tuple[int, int, int], delivered: tuple[int, int, int], remark: str) -> DeliveryCase:
+def _story_case(stamp: tuple[int, int, int], delivered: tuple[int, int, int], remark: str) -> DeliveryCase:
     """A case in which Bob's write arrives in Carol's region."""
     return DeliveryCase(
         EU, AP, dict(zip(REGIONS, stamp, strict=True)), dict(zip(REGIONS, delivered, strict=True)), remark
@@ -46,14 +46,24 @@ def _answer(stamp: tuple[int, int, int], delivered: tuple[int, int, int], remark
 
 
 STORIES = [
-    _answer((1, 1, 0), (0, 0, 0), "Carol would read the answer without its question. Every region's count matters."),
-    _answer((1, 1, 0), (1, 0, 0), "The sender's count includes the arriving write, which must not wait for itself."),
-    _answer((1, 1, 0), (2, 0, 0), "The receiver may be ahead of the timestamp, because it delivers concurrent writes."),
-    _answer((1, 1, 0), (1, 0, 3), "The receiver may be ahead of the timestamp, because it makes writes of its own."),
-    _answer((1, 1, 0), (0, 0, 3), "Writes of one region cannot replace those of another, so compare count by count."),
-    _answer((2, 1, 0), (1, 0, 0), "The sender had delivered two writes of that region, and both are causes."),
-    _answer((1, 3, 0), (1, 2, 0), "Only the sender's count is behind the timestamp, and it lacks only this write."),
-    _answer((10, 1, 0), (9, 0, 0), "Compare the counts as numbers: as text, '10' is less than '9'."),
+    _story_case(
+        (1, 1, 0), (0, 0, 0), "Carol would read the answer without its question. Every region's count matters."
+    ),
+    _story_case(
+        (1, 1, 0), (1, 0, 0), "The sender's count includes the arriving write, which must not wait for itself."
+    ),
+    _story_case(
+        (1, 1, 0), (2, 0, 0), "The receiver may be ahead of the timestamp, because it delivers concurrent writes."
+    ),
+    _story_case(
+        (1, 1, 0), (1, 0, 3), "The receiver may be ahead of the timestamp, because it makes writes of its own."
+    ),
+    _story_case(
+        (1, 1, 0), (0, 0, 3), "Writes of one region cannot replace those of another, so compare count by count."
+    ),
+    _story_case((2, 1, 0), (1, 0, 0), "The sender had delivered two writes of that region, and both are causes."),
+    _story_case((1, 3, 0), (1, 2, 0), "Only the sender's count is behind the timestamp, and it lacks only this write."),
+    _story_case((10, 1, 0), (9, 0, 0), "Compare the counts as numbers: as text, '10' is less than '9'."),
 ]
 
 

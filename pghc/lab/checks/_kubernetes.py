@@ -57,7 +57,7 @@ def ordered_write(lab: Lab, answer: Write) -> str:
 def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> None:
     """Let the answer write ``entry``, whose predecessor is there."""
     new_case(f"entry {entry.zk_id}, which need not wait")
-    writing = in_thread(_call(db, answer, entry))
+    writing = in_thread(_prepare_write(db, answer, entry))
     if not ends_within(writing, PROMPT_SECONDS) or isinstance(writing.exception(), TimeoutError):
         there = f"Entry {entry.zk_id - 1} is there" if previous else "Entry 1 has no predecessor"
         raise Wrong(f"{there}, so the writer of entry {entry.zk_id} has nothing to wait for. But you waited.")
@@ -68,7 +68,7 @@ def _write_at_once(db: Database, answer: Write, entry: Row, previous: str) -> No
 def _write_after(db: Database, answer: Write, entry: Row, late: Row, delay: float) -> None:
     """Let the answer write ``entry``, while its predecessor ``late`` is sent only after ``delay`` seconds."""
     new_case(f"entry {entry.zk_id}, whose predecessor is late")
-    writing = in_thread(_call(db, answer, entry))
+    writing = in_thread(_prepare_write(db, answer, entry))
     what = f"You had the number {entry.zk_id}, and entry {late.zk_id} was still on its way"
     has_ended = ends_within(writing, delay)
     if has_ended and (error := writing.exception()):
@@ -82,7 +82,7 @@ def _write_after(db: Database, answer: Write, entry: Row, late: Row, delay: floa
     _examine(db, entry, late.hash)
 
 
-def _call(db: Database, answer: Write, entry: Row) -> Callable[[], object]:
+def _prepare_write(db: Database, answer: Write, entry: Row) -> Callable[[], object]:
     """Clear the record of inserts, and return a function that lets the answer write ``entry``."""
     connection = db[entry.node_id]
     connection.execute("delete from inserted")

@@ -105,14 +105,16 @@ class _Bank:
 
     def pay(self, payer: str) -> None:
         self._begin("a payment", self._primary)
-        self.trial.call(self._payment(self._primary, payer))
+        self.trial.call(self._prepare_payment(self._primary, payer))
         self._examine()
 
     def pay_at_once(self, rival: Client, interruption: Interruption) -> None:
         """The client ``rival`` pays while another payment is paused. A lock may make the rival wait."""
         self._begin("one payment overtakes another", self._primary, rival)
-        slow = self.trial.interrupt(self._primary, interruption, self._payment(self._primary, f"slow{interruption.at}"))
-        fast = in_thread(self._payment(rival, f"fast{interruption.at}"))
+        slow = self.trial.interrupt(
+            self._primary, interruption, self._prepare_payment(self._primary, f"slow{interruption.at}")
+        )
+        fast = in_thread(self._prepare_payment(rival, f"fast{interruption.at}"))
         ends_within(fast, OVERTAKING_SECONDS)
         self.trial.resume(self._primary, slow)
         self.trial.result(fast)
@@ -125,14 +127,14 @@ class _Bank:
 
         def overtake(_call: str) -> None:
             if all(each.done() for each in rivals):  # otherwise it waits for a lock
-                rivals.append(in_thread(self._payment(rival, f"quick{len(rivals)}")))
+                rivals.append(in_thread(self._prepare_payment(rival, f"quick{len(rivals)}")))
                 ends_within(rivals[-1], OVERTAKING_SECONDS)
 
         self._primary.interruption = lost_requests(self.trial.note)
-        self.trial.call(self._payment(self._primary, "erin"))
+        self.trial.call(self._prepare_payment(self._primary, "erin"))
         self.trial.end_session(self._primary)
         self._primary.interruption = Streak(overtake)
-        self.trial.call(self._payment(self._primary, "frank"))
+        self.trial.call(self._prepare_payment(self._primary, "frank"))
         self._primary.interruption = None
         for each in rivals:
             self.trial.result(each)
@@ -140,7 +142,7 @@ class _Bank:
 
     def pay_with_loss(self, payer: str, interruption: Interruption) -> None:
         self._begin("a payment loses a message", self._primary)
-        running = self.trial.interrupt(self._primary, interruption, self._payment(self._primary, payer))
+        running = self.trial.interrupt(self._primary, interruption, self._prepare_payment(self._primary, payer))
         self.trial.resume(self._primary, running)
         self.trial.note(f"This payment is {'' if payer in self.acknowledged else 'not '}acknowledged.")
         self._examine()
@@ -168,7 +170,7 @@ class _Bank:
     def _begin(self, description: str, *clients: Client) -> None:
         self._scenes.append(_Scene(CheckCase(description, clients)))
 
-    def _payment(self, client: Client, payer: str) -> Work:
+    def _prepare_payment(self, client: Client, payer: str) -> Work:
         """Note a payment as requested, and return the function that attempts it."""
 
         def attempt() -> None:

@@ -45,7 +45,7 @@ def unordered_like(lab: Lab, schema: str, like: str) -> str:
         raise Wrong(f"`LIKE` is {like!r}. Give it SQL as a string.")
     _refuse_values_of_the_server(like)
     adds_rows = _like_three_times(lab, schema, like) >= 3
-    [case] = _explored(schema, {"like": like}, ()).cases
+    [case] = _run_explore(schema, {"like": like}, ()).cases
     if case.plain != "safe":
         what = f"Your `like` counts on one primary, but not with plain replication. {_story(case)}"
         raise Wrong(f"{what}\n{ADVICE_ON_KEYS if adds_rows else ADVICE_ON_ROWS}")
@@ -93,7 +93,7 @@ def least_order(schema: str, transactions: Mapping[str, str], ordered: Collectio
         raise Wrong(f'`ORDERED` is {ordered!r}. Give it a list of names, such as ["browse", "review"].')
     if unknown := [name for name in ordered if name not in list(transactions)]:
         raise Wrong(f"The shop has no transaction {unknown[0]!r}. Its names are {', '.join(transactions)}.")
-    result = _explored(schema, transactions, ordered)
+    result = _run_explore(schema, transactions, ordered)
     for case in result.cases:
         if case.marked != "safe":
             raise Wrong(f"The shop is not safe yet. {_story(case)}\n{_advice(case, ordered)}")
@@ -111,7 +111,7 @@ def least_order(schema: str, transactions: Mapping[str, str], ordered: Collectio
     )
 
 
-def _explored(schema: str, transactions: Mapping[str, str], ordered: Collection[str]) -> Result:
+def _run_explore(schema: str, transactions: Mapping[str, str], ordered: Collection[str]) -> Result:
     """Run `explore`, and raise `Wrong` if it refuses the input or warns."""
     from pghc.explore import explore  # every lesson imports `checks`, and only this one needs explore
 

@@ -53,12 +53,12 @@ def independent_writer(lab: Lab, append: Append) -> str:
             return append(client.connection, client.zk, client.region, request)
 
         def examine(client: Client, request: str, number: int) -> None:
-            _one_chain(db)
-            _has_entry(db, client.region, number, asked_in[request])
+            _demand_one_chain(db)
+            _demand_entry(db, client.region, number, asked_in[request])
 
         trials = Trials(clients, call, examine)
         with _stage(db, "1, no faults"):
-            early = _traffic(trials, clients[0])
+            early = _measure_traffic(trials, clients[0])
             trials.together(rounds=2)
         with db.hold():
             with _stage(db, "2, no replication"):
@@ -70,8 +70,8 @@ def independent_writer(lab: Lab, append: Append) -> str:
             with _stage(db, "4, pauses"):
                 trials.paused()
         with _stage(db, "5, a longer chain"):
-            late = _traffic(trials, clients[0])
-            _all_equal(db, len(trials.answers))
+            late = _measure_traffic(trials, clients[0])
+            _demand_convergence(db, len(trials.answers))
             if late > GROWTH * early:
                 raise Wrong(f"An append exchanged {early} bytes with ZooKeeper at first, and now it needs {late}.")
     return (
@@ -92,7 +92,7 @@ def _stage(db: Database, name: str) -> Iterator[None]:
         raise Wrong(f"Stage {name}. {wrong}", picture) from wrong
 
 
-def _traffic(trials: Trials, client: Client) -> int:
+def _measure_traffic(trials: Trials, client: Client) -> int:
     """The bytes of an append in a region that is up to date. It is the least of three, as the first catches up."""
     amounts = []
     for _ in range(3):
@@ -108,7 +108,7 @@ def _entries(db: Database) -> list[Row]:
     return sorted({Row(*row) for region in db.regions for row in db[region].execute(query)})
 
 
-def _one_chain(db: Database) -> None:
+def _demand_one_chain(db: Database) -> None:
     last = START
     for row in _entries(db):
         if row.zk_id == last.zk_id:
@@ -119,7 +119,7 @@ def _one_chain(db: Database) -> None:
         last = row
 
 
-def _has_entry(db: Database, region: str, number: int, asked_in: set[str]) -> None:
+def _demand_entry(db: Database, region: str, number: int, asked_in: set[str]) -> None:
     found = db[region].execute("select node_id from chain where zk_id = %s", [number]).fetchone()
     if not found:
         raise Wrong(f"You returned {number} in {region}, but its primary does not have that entry.")
@@ -127,7 +127,7 @@ def _has_entry(db: Database, region: str, number: int, asked_in: set[str]) -> No
         raise Wrong(f"Entry {number} names {found[0]}, but its request was made in {' and '.join(sorted(asked_in))}.")
 
 
-def _all_equal(db: Database, requests: int) -> None:
+def _demand_convergence(db: Database, requests: int) -> None:
     """Raise `Wrong` unless the regions catch up, and the chain has as many entries as there were requests."""
     if not (arrival := db.settle()):
         raise Wrong(f"The regions do not catch up: {arrival}")

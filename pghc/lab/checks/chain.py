@@ -70,7 +70,7 @@ def wrong_entries(lab: Lab, query: str) -> str:
     """Check that the smallest zk_id that ``query`` returns is that of the first wrong entry."""
     with lab.database(CHAIN) as db:
         for name, rows, expected, because in _cases():
-            found = _first(db[lab.regions[0]], query, rows)
+            found = _first_reported_id(db[lab.regions[0]], query, rows)
             if found != expected:
                 table = ", ".join(f"({row.zk_id}, {row.node_id}, {row.hash[:4]}…)" for row in sorted(rows))
                 said = "no entry" if found is None else f"entry {found} first"
@@ -86,9 +86,24 @@ def _cases() -> list[tuple[str, list[Row], int | None, str]]:
     return [
         ("a valid chain", valid, None, "no entry is wrong. The first entry follows the empty text"),
         ("a valid chain that arrived backwards", valid[::-1], None, "the order of the chain is that of zk_id"),
-        ("a chain with a changed node_id", _with(valid, 3, node_id="us-east"), 3, "the hash of entry 3 does not fit"),
-        ("a chain with a changed last hash", _with(valid, 5, hash="0" * 32), 5, "the hash of entry 5 does not fit"),
-        ("a chain with a changed first entry", _with(valid, 1, node_id="eu-west"), 1, "entry 1 is wrong. Mind NULL"),
+        (
+            "a chain with a changed node_id",
+            _change_entry(valid, 3, node_id="us-east"),
+            3,
+            "the hash of entry 3 does not fit",
+        ),
+        (
+            "a chain with a changed last hash",
+            _change_entry(valid, 5, hash="0" * 32),
+            5,
+            "the hash of entry 5 does not fit",
+        ),
+        (
+            "a chain with a changed first entry",
+            _change_entry(valid, 1, node_id="eu-west"),
+            1,
+            "entry 1 is wrong. Mind NULL",
+        ),
         ("a chain that lacks entry 3", valid[:2] + valid[3:], 4, "entry 4 has no predecessor"),
         ("a chain that skips the number 3", [*valid[:2], skipping], 4, "entry 4 must follow entry 3, not entry 2"),
         ("a chain that begins with 2", [Row(2, "us-east", link(2, "us-east", ROOT))], 2, "entry 2 has no predecessor"),
@@ -96,11 +111,11 @@ def _cases() -> list[tuple[str, list[Row], int | None, str]]:
     ]
 
 
-def _with(rows: Sequence[Row], zk_id: int, **changes: str) -> list[Row]:
+def _change_entry(rows: Sequence[Row], zk_id: int, **changes: str) -> list[Row]:
     return [Row(**row._asdict() | changes) if row.zk_id == zk_id else row for row in rows]
 
 
-def _first(connection: Connection, query: str, rows: Sequence[Row]) -> object:
+def _first_reported_id(connection: Connection, query: str, rows: Sequence[Row]) -> object:
     """The smallest zk_id that the query returns for a table with these rows, or None."""
     with connection.transaction(force_rollback=True):
         connection.execute("set local statement_timeout = '10s'")

@@ -48,23 +48,23 @@ STANDS: list[tuple[Clock, Clock, str, str]] = [
 def vector_clocks(merge: Callable[[Clock, Clock], Clock], compare: Callable[[Clock, Clock], str]) -> str:
     """Check that `merge` combines two clocks, and `compare` tells which of two writes could have caused the other."""
     for one, other, both, because in MERGES:
-        _same_merge(merge, dict(one), other, both, because)
-        _same_merge(merge, dict(other), one, both, because)
+        _check_merge(merge, dict(one), other, both, because)
+        _check_merge(merge, dict(other), one, both, because)
     turned = {"before": "after", "concurrent": "concurrent", "same": "same"}
     for one, other, said, because in STANDS:
-        _same_stand(compare, one, other, said, because)
-        _same_stand(compare, other, one, turned[said], f"the other way round, {because}")
+        _check_comparison(compare, one, other, said, because)
+        _check_comparison(compare, other, one, turned[said], f"the other way round, {because}")
     chance = Random(12)  # noqa: S311  # no secrets: clocks
     for _ in range(2000):
         one, other, third = _some_clocks(chance)
         less, greater = precedes(one, other), precedes(other, one)
         said = "before" if less else "after" if greater else "same" if _counts(one) == _counts(other) else "concurrent"
-        _same_stand(compare, one, other, said, "compare the counts of each region")
+        _check_comparison(compare, one, other, said, "compare the counts of each region")
         both = dict(one)
         join(both, other)
-        first = _same_merge(merge, one, other, both, "take the larger count for each region")
+        first = _check_merge(merge, one, other, both, "take the larger count for each region")
         join(both, third)
-        _same_merge(merge, first, third, both, "take the larger count for each region")  # merges a merge
+        _check_merge(merge, first, third, both, "take the larger count for each region")  # merges a merge
     return "Your clocks tell which writes are concurrent, without asking what time it is."
 
 
@@ -83,25 +83,25 @@ def _some_clocks(chance: Random) -> list[Clock]:
     return found
 
 
-def _same_merge(merge: Callable[[Clock, Clock], Clock], a: Clock, b: Clock, both: Clock, because: str) -> Clock:
+def _check_merge(merge: Callable[[Clock, Clock], Clock], a: Clock, b: Clock, both: Clock, because: str) -> Clock:
     """Check one merge and return it. ``a`` is passed without a copy."""
     new_case()
     given, other = dict(a), dict(b)
     found = merge(a, other)
-    _untouched("merge", (given, b), (a, other))
+    _demand_unchanged_arguments("merge", (given, b), (a, other))
     expect(_counts(found), _counts(both), f"the merge of {given} and {b}", because)
     return found
 
 
-def _same_stand(compare: Callable[[Clock, Clock], str], a: Clock, b: Clock, said: str, because: str) -> None:
+def _check_comparison(compare: Callable[[Clock, Clock], str], a: Clock, b: Clock, said: str, because: str) -> None:
     new_case()
     one, other = dict(a), dict(b)
     found = compare(one, other)
-    _untouched("compare", (a, b), (one, other))
+    _demand_unchanged_arguments("compare", (a, b), (one, other))
     expect(found, said, f"{a} beside {b}", because)
 
 
-def _untouched(name: str, given: tuple[Clock, Clock], left: tuple[Clock, Clock]) -> None:
+def _demand_unchanged_arguments(name: str, given: tuple[Clock, Clock], left: tuple[Clock, Clock]) -> None:
     if left != given:
         raise Wrong(
             f"Your {name} changes its arguments: {given[0]} and {given[1]} became {left[0]} and {left[1]}. "

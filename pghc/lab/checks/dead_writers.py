@@ -58,7 +58,7 @@ def filling(lab: Lab, fill: Fill) -> str:
 
         last = START
         for filler, owner in zip(db.regions, [*db.regions[1:], db.regions[0]], strict=True):
-            last = _late_owner(db, following(last, owner), last, filler, take(owner, filler), primaries.values())
+            last = _check_late_owner(db, following(last, owner), last, filler, take(owner, filler), primaries.values())
         filler = db.regions[0]
         owner = db.regions[-1]
         new_case("an owner that is about to commit")
@@ -66,14 +66,14 @@ def filling(lab: Lab, fill: Fill) -> str:
         with db[owner].transaction():
             db[owner].execute(INSERT, following(last, owner))
             running = in_thread(take(owner, filler))
-            _until_blocked(db[owner], primaries[owner], running)
+            _wait_until_blocked(db[owner], primaries[owner], running)
         _result(running, story)
         _demand_idle(primaries.values(), story)
-        _next_entry(db, last, story)
+        _demand_next_entry(db, last, story)
     return "A dead owner stops no region, a late owner is refused, and an owner that was faster keeps its entry."
 
 
-def _late_owner(
+def _check_late_owner(
     db: Database, entry: Row, last: Row, filler: str, fill: Callable[[], object], used: Iterable[Connection]
 ) -> Row:
     """The entry that ``fill`` made after ``last``, while the owner of ``entry`` heard nothing of other regions."""
@@ -87,10 +87,10 @@ def _late_owner(
             raise Wrong(f"{story} No primary has entry {entry.zk_id} afterwards.")
         if db[owner].execute(f"{INSERT} on conflict do nothing", entry).rowcount:
             raise Wrong(f"{story} Then {owner} wakes up and commits, too. Which primary key could have refused it?")
-    return _next_entry(db, last, story)
+    return _demand_next_entry(db, last, story)
 
 
-def _next_entry(db: Database, last: Row, story: str) -> Row:
+def _demand_next_entry(db: Database, last: Row, story: str) -> Row:
     """The one entry after ``last`` that all regions have."""
     if not (arrival := db.settle()):
         raise Wrong(f"{story} Several primaries have inserted the entry, so replication has stopped: {arrival}")
@@ -123,24 +123,24 @@ def fenced_write(lab: Lab, write: Write) -> str:
             if allowed:
                 accepted.append(token)
                 body = text
-            _compare(observer, story, found, allowed, body)
+            _demand_outcome(observer, story, found, allowed, body)
         if observer.execute("select token from notice").fetchall() == [(0,)]:
             raise Wrong("The column token is still 0. Store the token there, because holders share no Python variable.")
         with shared(db.connect(region)) as rival:
-            _overtaken(observer, connection, rival, write)
+            _check_overtaken_write(observer, connection, rival, write)
     return "A holder can write many times. Once its successor has written, its writes change nothing."
 
 
-def _overtaken(observer: Connection, older: Connection, newer: Connection, write: Write) -> None:
+def _check_overtaken_write(observer: Connection, older: Connection, newer: Connection, write: Write) -> None:
     """The write with token 15 is paused before it changes the table. Token 20 may pass it, or wait for it."""
     new_case("two writes at once")
     story = "Token 20 writes while a write with token 15 is paused before its update."
     with observer.transaction():
         observer.execute("select pg_advisory_xact_lock(%s)", [older.info.backend_pid])
         paused = in_thread(partial(write, older, 15, "older"))
-        _until_blocked(observer, older, paused)
+        _wait_until_blocked(observer, older, paused)
         passing = in_thread(partial(write, newer, 20, "newer"))
-        if not _until_blocked(observer, newer, passing):
+        if not _wait_until_blocked(observer, newer, passing):
             raise Wrong(f"{story} It waits, but not for a lock in Postgres. Real holders share no Python lock.")
         overtook = passing.done()
         if overtook:
@@ -150,12 +150,12 @@ def _overtaken(observer: Connection, older: Connection, newer: Connection, write
     _demand_idle([older], story)
     found = _result(passing, story)
     _demand_idle([newer], story)
-    _compare(observer, story, found, True, "newer")
+    _demand_outcome(observer, story, found, True, "newer")
     if overtook and accepted:
         raise Wrong(f"{story} The write with token 15 changed nothing, but you return {accepted!r} for it.")
 
 
-def _compare(connection: Connection, story: str, found: object, allowed: bool, body: str) -> None:
+def _demand_outcome(connection: Connection, story: str, found: object, allowed: bool, body: str) -> None:
     """Raise `Wrong` unless the write's result matches ``allowed``, and the notice has this ``body``."""
     stored = [text for (text,) in connection.execute("select body from notice")]
     if found is None or bool(found) != allowed or stored != [body]:
@@ -163,7 +163,7 @@ def _compare(connection: Connection, story: str, found: object, allowed: bool, b
         raise Wrong(f"{story} {should} You return {found!r}, and the table has {', '.join(map(repr, stored))}.")
 
 
-def _until_blocked(holder: Connection, waiter: Connection, running: Future[Any]) -> bool:
+def _wait_until_blocked(holder: Connection, waiter: Connection, running: Future[Any]) -> bool:
     """Wait until the reader's call waits for a lock, or has ended. Returns False if it does neither in time."""
     for _ in range(round(ANSWER_SECONDS / _POLL_SECONDS)):
         if ends_within(running, _POLL_SECONDS):

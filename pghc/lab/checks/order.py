@@ -43,7 +43,7 @@ def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], i
         region = lab.regions[-1]
         clients[region].create("/numbers/n-", sequence=True, makepath=True)  # a writer whose entry is on its way
         expected = len(lab.regions) + 2
-        found = _without_predecessor(db, region, partial(answer, db[region], clients[region], region))
+        found = _append_without_predecessor(db, region, partial(answer, db[region], clients[region], region))
         written = chain_of(db, region)[-1].zk_id
         if not found == written == expected:
             raise Wrong(
@@ -54,7 +54,7 @@ def numbered_append(lab: Lab, answer: Callable[[Connection, KazooClient, str], i
     return "While the regions take turns, your writer makes a valid chain with ZooKeeper's numbers."
 
 
-def _without_predecessor(db: Database, region: str, append: Callable[[], int]) -> int:
+def _append_without_predecessor(db: Database, region: str, append: Callable[[], int]) -> int:
     """What ``append`` returns while the entry before its own is missing. Raises `Wrong` if it waits for that entry."""
     new_case("an append while another entry is on its way")
     missing = successor(chain_of(db, region)[-1], db.regions[0])
@@ -77,32 +77,32 @@ def wait_for(lab: Lab, answer: Wait) -> str:
     here = lab.regions[-1]
     chain = list(extend(None, [far, far, far, here]))
     with lab.database(CHAIN) as db:
-        _present(db, here, answer, 0, ROOT, "an empty chain")
+        _check_present_entry(db, here, answer, 0, ROOT, "an empty chain")
         db[far].cursor().executemany(_INSERT, chain[:2])
         db.settle()
-        _present(db, here, answer, 0, ROOT, "entries 1 and 2")
-        _present(db, here, answer, 2, chain[1].hash, "entries 1 and 2")
-        _present(db, here, answer, 1, chain[0].hash, "entries 1 and 2")
+        _check_present_entry(db, here, answer, 0, ROOT, "entries 1 and 2")
+        _check_present_entry(db, here, answer, 2, chain[1].hash, "entries 1 and 2")
+        _check_present_entry(db, here, answer, 1, chain[0].hash, "entries 1 and 2")
         with db.hold(far, here):
             db[far].execute(_INSERT, chain[2])
-            late = max(LATE_SECONDS, _never_arrives(db, here, answer) + 1)  # longer than any fixed timeout
+            late = max(LATE_SECONDS, _check_missing_entry(db, here, answer) + 1)  # longer than any fixed timeout
             db[here].execute(_INSERT, chain[3])
             new_case("an entry that arrives late")
             waiting = in_thread(partial(answer, db.connect(here), 3, ANSWER_SECONDS))
             if ends_within(waiting, late):
                 what = f"{here} had the entries 1, 2 and 4, and you were to wait {ANSWER_SECONDS:g} s for entry 3"
-                what += f". But you {_ending(waiting)} before it arrived"
+                what += f". But you {_describe_outcome(waiting)} before it arrived"
                 raise Wrong(f"{what}. Wait for exactly that entry.") from waiting.exception()
         db.settle()
         if not ends_within(waiting, SLACK_SECONDS):
             raise Wrong(f"Entry 3 arrived late, and {SLACK_SECONDS:g} s later you still waited. Look again more often.")
         if waiting.exception() or waiting.result() != chain[2].hash:
             what = f"Entry 3 arrived late with the hash {chain[2].hash}"
-            raise Wrong(f"{what}, and you {_ending(waiting)}.") from waiting.exception()
+            raise Wrong(f"{what}, and you {_describe_outcome(waiting)}.") from waiting.exception()
     return "You wait for exactly that entry, and you give up with an error if it does not come."
 
 
-def _present(db: Database, region: str, answer: Wait, number: int, expected: str, there: str) -> None:
+def _check_present_entry(db: Database, region: str, answer: Wait, number: int, expected: str, there: str) -> None:
     """Raise `Wrong` unless the answer returns the hash ``expected`` when it has nothing to wait for."""
     new_case("an entry that is there")
     asked = f"With {there}, wait_for(connection, {number}, {TIMEOUT_SECONDS:g})"
@@ -114,7 +114,7 @@ def _present(db: Database, region: str, answer: Wait, number: int, expected: str
         raise Wrong(f"{asked} returned {found!r}. It must return {expected!r}.")
 
 
-def _never_arrives(db: Database, region: str, answer: Wait) -> float:
+def _check_missing_entry(db: Database, region: str, answer: Wait) -> float:
     """Append entry 4 with the reader's wait while entry 3 is held on its link. Returns the seconds of that wait."""
     new_case("an entry that never arrives")
     what = f"A cut link kept entry 3 from {region}, and the writer of entry 4 had a timeout of {TIMEOUT_SECONDS:g} s"
@@ -127,16 +127,17 @@ def _never_arrives(db: Database, region: str, answer: Wait) -> float:
             raise Wrong(f"{what}. You gave up after only {waited:.1f} s.")
         return min(waited, TIMEOUT_SECONDS + SLACK_SECONDS)  # a longer wait included a breakpoint
     if waiting.exception():
-        raise Wrong(f"{what}. You {_ending(waiting)}. Raise TimeoutError.") from waiting.exception()
+        raise Wrong(f"{what}. You {_describe_outcome(waiting)}. Raise TimeoutError.") from waiting.exception()
     db[region].execute(_INSERT, Row(4, region, link(4, region, waiting.result() or ROOT)))
     rows = {row for each in db.regions for row in chain_of(db, each)}
     raise Wrong(
-        f"{what}. You {_ending(waiting)}, so the writer continued and broke the chain. Raise TimeoutError instead.",
+        f"{what}. You {_describe_outcome(waiting)}, so the writer continued and broke the chain. "
+        "Raise TimeoutError instead.",
         fork_tree(rows, nodes=db.regions),
     )
 
 
-def _ending(call: Future[str]) -> str:
+def _describe_outcome(call: Future[str]) -> str:
     error = call.exception()
     return f"raised {error!r}" if error else f"returned {call.result()!r}"
 

@@ -145,7 +145,7 @@ def _calls_heading(judged: Mapping[str, Kept]) -> str:
     return f"{len(linearizable)} of {len(judged)} histories are linearizable"
 
 
-def _contradicting(kept: Kept) -> list[Operation]:
+def _contradicting_calls(kept: Kept) -> list[Operation]:
     """The calls that contradict the promises which the title of their panel names as broken."""
     operations: list[Operation] = []
     if kept.why_no_more:
@@ -165,7 +165,7 @@ def _bars(kept: Kept, lanes: Sequence[str]) -> list[_Bar]:
     ends = [operation.answered or latest + 1 for operation in operations]
     times = sorted({*starts, *ends})
     columns = {time: column for column, time in enumerate(times)}
-    wrong = _contradicting(kept)
+    wrong = _contradicting_calls(kept)
     bars = []
     for operation, start, end in zip(operations, starts, ends, strict=True):
         lane_index = lanes.index(operation.process)

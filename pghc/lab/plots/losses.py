@@ -50,22 +50,22 @@ def comeback(
 
     plot = Plot(9, 3.4)
     axes = plot.subplots()
-    _bar(axes, OLD_PRIMARY, had, 0, colour)
-    _bar(axes, LOG, logged, end, GREY)
-    _bar(axes, NEW_PRIMARY, back, end, colour)
+    _draw_bar(axes, OLD_PRIMARY, had, 0, colour)
+    _draw_bar(axes, LOG, logged, end, GREY)
+    _draw_bar(axes, NEW_PRIMARY, back, end, colour)
     axes.plot(0, OLD_PRIMARY, "X", color=INK, markersize=14)
-    _note(axes, "lost with its disk", 0, OLD_PRIMARY, points=12)
+    _draw_note(axes, "lost with its disk", 0, OLD_PRIMARY, points=12)
     promoted = at(succeeded)
     axes.plot([promoted, promoted], [NEW_PRIMARY - BAR_HEIGHT, NEW_PRIMARY + BAR_HEIGHT / 2], color=INK)
-    _note(axes, "promoted", promoted, NEW_PRIMARY - BAR_HEIGHT, points=-4)
+    _draw_note(axes, "promoted", promoted, NEW_PRIMARY - BAR_HEIGHT, points=-4)
     if late:
         arrow = {"arrowstyle": "-|>", "color": INK, "linewidth": 1.5}
         axes.annotate(
             "", (min(late), NEW_PRIMARY + BAR_HEIGHT / 2), (min(late), LOG - BAR_HEIGHT / 2), arrowprops=arrow
         )
-        _note(axes, "applies the log", min(late), (LOG + NEW_PRIMARY) / 2, points=8)
+        _draw_note(axes, "applies the log", min(late), (LOG + NEW_PRIMARY) / 2, points=8)
     if missing:
-        _note(axes, f"never back: {', '.join(missing)}", first, NEW_PRIMARY, points=4, colour=RED)
+        _draw_note(axes, f"never back: {', '.join(missing)}", first, NEW_PRIMARY, points=4, colour=RED)
     axes.set_yticks([OLD_PRIMARY, LOG, NEW_PRIMARY], ["old primary", "ZooKeeper's log", "new primary"])
     axes.set_ylim(NEW_PRIMARY - 0.7, OLD_PRIMARY + 0.5)
     axes.set_xlim(first - 0.05 * (last - first), end)
@@ -80,7 +80,7 @@ def comeback(
     return plot.state(heading or _heading(region, late, missing), f"A primary lost in {region}: {words}")
 
 
-def _bar(axes: Axes, lane: int, since: Mapping[str, float], until: float, colour: str) -> None:
+def _draw_bar(axes: Axes, lane: int, since: Mapping[str, float], until: float, colour: str) -> None:
     """A bar from the first entry's arrival, named after all entries."""
     if not since:
         return
@@ -88,10 +88,10 @@ def _bar(axes: Axes, lane: int, since: Mapping[str, float], until: float, colour
     labels = list(since)
     axes.barh(lane, until - begin, left=begin, height=BAR_HEIGHT, color=colour, alpha=0.4)
     name = f"entry {labels[0]}" if len(labels) == 1 else f"entries {labels[0]} to {labels[-1]}"
-    _note(axes, name, begin, lane, points=6)
+    _draw_note(axes, name, begin, lane, points=6)
 
 
-def _note(axes: Axes, text: str, seconds: float, height: float, points: int, colour: str = INK) -> None:
+def _draw_note(axes: Axes, text: str, seconds: float, height: float, points: int, colour: str = INK) -> None:
     """Text that many ``points`` to the right of a place, or to its left if they are negative."""
     write(axes, text, (seconds, height), (points, 0), 9, colour, ha="left" if points > 0 else "right", va="center")
 

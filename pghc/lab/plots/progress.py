@@ -15,7 +15,7 @@ from pghc.lab.plots.base import Plot, bare, shade
 Fault = tuple[float, float, str]
 
 
-def _steps(
+def _draw_steps(
     plot: Plot, seconds: Sequence[float], values: Mapping[str, Sequence[float]], silent: Mapping[str, Sequence[bool]]
 ) -> None:
     """One stepped line per server. While a server did not answer, it has a bar at the bottom instead."""
@@ -52,7 +52,7 @@ def lag(
     plot = Plot(9, 3.6)
     axes = plot.subplots()
     shade(axes, faults)
-    _steps(plot, seconds, behind, silent or {})
+    _draw_steps(plot, seconds, behind, silent or {})
     axes.set_ylabel(f"{unit} behind")
     worst = max(((name, max(values, default=0.0)) for name, values in behind.items()), key=lambda each: each[1],
                 default=("", 0.0))  # fmt: skip
@@ -70,7 +70,7 @@ def progress(
     plot, faults = Plot(9, 3.6), list(faults)
     axes = plot.subplots()
     shade(axes, faults)
-    _steps(plot, seconds, has, silent or {})
+    _draw_steps(plot, seconds, has, silent or {})
     axes.set_ylabel("newest entry there")
     last = {name: values[-1] for name, values in has.items() if values}
     words = ", ".join(f"{name} {value:,}" for name, value in last.items())

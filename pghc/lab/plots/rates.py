@@ -28,7 +28,7 @@ def ladder(rungs: Sequence[Rung], heading: str = "") -> Plot:
     """Appends per second of each writer, with its verdict."""
     plot = Plot(9, 1.4 + 0.5 * max(len(rungs), 2))
     axes = plot.subplots()
-    _dots(axes, rungs)
+    _draw_dots(axes, rungs)
     logarithmic(axes, (1.0,))
     axes.set_xlabel("appends per second (logarithmic)")
     return plot.state(heading or _comparison(rungs), f"Appends per second: {_in_words(rungs)}")
@@ -40,7 +40,7 @@ def ladders(groups: Mapping[str, Sequence[Rung]]) -> Plot:
     plot = Plot(9, 1.2 + sum(0.7 + 0.35 * size for size in sizes))
     every = plot.subplots(len(groups), 1, sharex=True, squeeze=False, height_ratios=sizes)[:, 0]
     for axes, (name, rungs) in zip(every, groups.items(), strict=True):
-        _dots(axes, rungs)
+        _draw_dots(axes, rungs)
         axes.set_title(fill(f"{name}. {_comparison(rungs)}", 80), x=0, ha="left", fontsize=10, color=INK)
     for axes in every:  # they share an axis: its ticks are chosen when all of them have their rates
         logarithmic(axes, (1.0,))
@@ -60,7 +60,7 @@ def _best_of_groups(groups: Mapping[str, Sequence[Rung]]) -> str:
     return f"With equally many appends in flight, {name} is the fastest valid writer in {where}"
 
 
-def _dots(axes: Axes, rungs: Sequence[Rung]) -> None:
+def _draw_dots(axes: Axes, rungs: Sequence[Rung]) -> None:
     """Rates as dots, with the numbers in a column at the right."""
     for row, rung in enumerate(rungs):
         wrong = rung.valid is not True

@@ -259,7 +259,7 @@ def test_a_restarted_replica_is_judged_by_all_its_files_however_slowly_it_replay
             until("it receives that", lambda: value(replica, "select pg_last_wal_receive_lsn() - '0/0'") >= end)
         lossy.kill(slow)
         lossy.start(slow)
-        assert promotion._standings(view, [slow])[slow][-1] == position
+        assert promotion._replica_positions(view, [slow])[slow][-1] == position
     finally:
         delay_replay("default")
 
@@ -281,7 +281,7 @@ def test_a_replica_whose_replay_is_paused_replays_what_it_has_before_it_is_promo
         until("it receives that", lambda: replica.rows(received)[0][0] >= end)
     time.sleep(1.0)  # the region may report it
     lossy.lose(view.primary())
-    assert promotion._standings(view, [held])[held][-1] >= rows[0].zk_id
+    assert promotion._replica_positions(view, [held])[held][-1] >= rows[0].zk_id
     assert lossy.promote(region.name) == held
     lossy.up()
     check_nothing_lost(lossy, rows)

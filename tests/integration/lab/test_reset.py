@@ -121,7 +121,11 @@ def test_a_server_that_waits_for_a_lock_is_not_called_silent(lab):
     with connect(lab, US) as forgotten:
         forgotten.execute("lock table chain, pghc.request")
         named = f"open transaction .process {forgotten.info.backend_pid} "
-        with pytest.raises(Unavailable, match=named), _locks.explaining(view), Primary(view, timeout=3) as primary:
+        with (
+            pytest.raises(Unavailable, match=named),
+            _locks.naming_lock_holders(view),
+            Primary(view, timeout=3) as primary,
+        ):
             primary.last()
         with pytest.raises(ClusterError, match=named), connected(view, view.primary()) as connection:  # noqa: PT012
             connection.seconds = 1

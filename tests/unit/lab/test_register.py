@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from pghc.lab._register import Call, contradicting_reads, linearization
-from pghc.lab.checks._quorums.linearizability import generated, random_history
+from pghc.lab.checks._quorums.linearizability import generate_histories, random_history
 from pghc.lab.colours import RED
 from pghc.lab.plots._histories import histories
 from tests.helpers import ROOT
@@ -54,7 +54,7 @@ def test_the_dots_of_the_figure_rise_and_lie_inside_their_bars():
 
 
 def test_the_generated_histories_are_as_the_task_describes_them():
-    for history in generated():
+    for history in generate_histories():
         times = [time for call in history for time in (call.start, call.end) if time < math.inf]
         assert len(history) <= 7
         assert len(set(times)) == len(times)
@@ -66,7 +66,7 @@ def test_the_generated_histories_are_as_the_task_describes_them():
 @pytest.mark.exhaustive("Go must compile the other judge")
 def test_the_model_solution_and_the_checks_own_search_agree_with_porcupine(tmp_path):
     chance = Random(18)
-    many = [*generated(), *(random_history(chance, 7) for _ in range(10_000))]
+    many = [*generate_histories(), *(random_history(chance, 7) for _ in range(10_000))]
     verdicts = build_for_registers(tmp_path)(many)
     assert verdicts == [linearization(history) is not None for history in many]
     assert verdicts == list(map(model_solution(), many))

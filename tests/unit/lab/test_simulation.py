@@ -135,12 +135,12 @@ def test_two_leaders_of_a_term_are_named(raft):
 )
 def test_the_judge_demands_each_promise_on_its_own(second, number, said):
     judge = Judge(None)
-    judge.asked("request", "tea")
-    judge.asked("request", "milk")
-    judge.answered({"request": "tea", "number": 2})
-    judge.asked("request", "soup")
+    judge.record_request("request", "tea")
+    judge.record_request("request", "milk")
+    judge.check_answer({"request": "tea", "number": 2})
+    judge.record_request("request", "soup")
     with pytest.raises(Broken, match=said):
-        judge.answered({"request": second, "number": number})
+        judge.check_answer({"request": second, "number": number})
 
 
 def test_a_read_must_be_answered_without_a_retry_of_its_id(raft):

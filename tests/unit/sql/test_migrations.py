@@ -516,7 +516,7 @@ def test_each_of_two_tools_keeps_its_order(tmp_path):
 def test_a_migration_that_is_stopped_while_it_loads_advises_the_tool(tmp_path):
     folder = saved(tmp_path, {"1.sql": "begin; commit and chain; commit;\n\\if true\n\\q\n\\endif"})
     _, chain, _, _, giving_up, _ = scripts.read(folder).statements
-    assert 'migrate = "COMMAND"' in errors.explained("", "us-east", giving_up).remedy
+    assert 'migrate = "COMMAND"' in errors.explain_failure("", "us-east", giving_up).remedy
     with pytest.raises(BadInput, match='migrate = "COMMAND"'):
         rules.in_one_transaction(chain)
 

@@ -164,7 +164,7 @@ def test_quit_ends_the_file():
 )
 def test_statements_for_another_server_are_adapted_and_no_others(sql, expected):
     [statement] = scripts.read(sql).statements
-    assert rules.adapted(statement, "app") == (sql if expected is None else expected)
+    assert rules.adapt_statement(statement, "app") == (sql if expected is None else expected)
 
 
 def test_a_missing_or_silent_psql_is_reported(tmp_path, monkeypatch):

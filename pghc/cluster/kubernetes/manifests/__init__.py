@@ -167,7 +167,7 @@ def services(topology: Topology, region: str, overlay: Overlay, prefix: str = ""
         own = node.region == region
         spec: Json
         if overlay == "cloud" and not own:
-            spec = _elsewhere(node.name, prefix + node.region)
+            spec = _external_name_spec(node.name, prefix + node.region)
         else:
             ports: list[Json] = [
                 {"name": name, "port": port, "targetPort": name if own else gateway[node.name, port]}
@@ -189,7 +189,7 @@ def services(topology: Topology, region: str, overlay: Overlay, prefix: str = ""
         port = SERVICES["primary"]["postgres"]
         ports = [{"name": "postgres", "port": port, "targetPort": writable_gateway_port(topology, other)}]
         behind = {"selector": behind_gateway, "ports": ports}
-        spec = _elsewhere(writable(other), prefix + other) if overlay == "cloud" else behind
+        spec = _external_name_spec(writable(other), prefix + other) if overlay == "cloud" else behind
         return named_service(writable(other), "primary", other) | {"spec": spec}
 
     gateway_labels = {"app.kubernetes.io/name": "gateway", "app.kubernetes.io/component": "gateway"}
@@ -215,7 +215,7 @@ def named_service(name: str, role: str, region: str) -> Json:
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "labels": labels}}
 
 
-def _elsewhere(name: str, namespace: str) -> Json:
+def _external_name_spec(name: str, namespace: str) -> Json:
     return {"type": "ExternalName", "externalName": f"{name}.{namespace}.svc.cluster.local"}
 
 

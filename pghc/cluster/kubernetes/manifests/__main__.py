@@ -98,13 +98,13 @@ def _run(given: Namespace) -> Iterator[str]:
         case "names":
             yield from topology.names
         case "once":
-            yield from _missing(topology, given)
+            yield from _missing_object_lines(topology, given)
         case "write":
             images = Images(*given.images)
             write(topology, given.overlay, images, given.manifests, given.target, given.prefix, dict(given.gateway))
 
 
-def _missing(topology: Topology, given: Namespace) -> Iterator[str]:
+def _missing_object_lines(topology: Topology, given: Namespace) -> Iterator[str]:
     """One line per namespace that lacks objects of `once`, with its name and a list of these objects."""
     there = _items(given.existing.read()) if given.existing else []
     there = [each for each in there if each["metadata"]["namespace"].startswith(given.prefix)]

@@ -69,7 +69,7 @@ def missing_secrets(
     They get the content of the other regions' Secrets, or a ``new`` one (default: passwords) if no region has any.
     Raises `BadInput` when the regions' Secrets differ.
     """
-    have = {region: _decoded(data) for region, data in _secrets(topology, existing, name).items()}
+    have = {region: _decode_secret(data) for region, data in _secrets(topology, existing, name).items()}
     words = list(have.values()) or [(new or new_passwords)()]
     if any(other != words[0] for other in words):
         what = f"the Secrets {name} of {', '.join(have)} differ"
@@ -85,7 +85,7 @@ def missing_certificates(topology: Topology, existing: Sequence[Json]) -> list[J
     """
     have = {}
     for region, data in _secrets(topology, existing, CERTIFICATE).items():
-        have[region] = _decoded({key: data.get(key, "") for key in ("tls.key", "tls.crt", "ca.crt")})
+        have[region] = _decode_secret({key: data.get(key, "") for key in ("tls.key", "tls.crt", "ca.crt")})
         if lacking := [key for key, value in have[region].items() if not value]:
             what = f"the Secret {CERTIFICATE} of {region} has no {', '.join(lacking)}"
             raise BadInput(what, "Create it again with tls.crt, tls.key and ca.crt.")
@@ -111,7 +111,7 @@ def _secrets(topology: Topology, existing: Sequence[Json], name: str) -> dict[st
     }
 
 
-def _decoded(data: Mapping[str, str]) -> dict[str, str]:
+def _decode_secret(data: Mapping[str, str]) -> dict[str, str]:
     return {key: b64decode(value).decode() for key, value in data.items()}
 
 

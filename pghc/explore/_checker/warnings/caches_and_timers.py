@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 
-from pghc.explore._checker.ignored_columns import hidden, without
+from pghc.explore._checker.ignored_columns import hide_if_ignored, net_without
 from pghc.explore._model.evidence import Probe, Request, UnrepeatableWork
 from pghc.explore._model.history import Effect
 from pghc.explore._model.rows import TableRow, tables_in
@@ -20,7 +20,7 @@ def warnings(seen: UnrepeatableWork, ignored: Collection[Column]) -> Iterator[Ca
     for operation, requests in seen.requests.items():
         most: list[set[str]] = []
         for request in requests:
-            commits = list(filter(None, (tables_in(without(ignored, commit)) for commit in request.commits)))
+            commits = list(filter(None, (tables_in(net_without(ignored, commit)) for commit in request.commits)))
             written = written.union(*commits)
             most = max(most, commits, key=len)
         if len(most) > 1:
@@ -29,7 +29,7 @@ def warnings(seen: UnrepeatableWork, ignored: Collection[Column]) -> Iterator[Ca
     for database in sorted(seen.second_databases):
         yield Caveat(WarningKind.SECOND_DATABASE, database)
 
-    stray_writes = set[str]().union(*(tables_in(without(ignored, commit)) for commit in seen.stray_commits))
+    stray_writes = set[str]().union(*(tables_in(net_without(ignored, commit)) for commit in seen.stray_commits))
     at_times = {operation: _read_only_at_times(requests) for operation, requests in seen.requests.items()}
     lazily = _read_by_first_requests(seen) & set[str]().union(*at_times.values())
     for table in sorted(stray_writes):
@@ -85,7 +85,7 @@ def _read_only_at_times(requests: Sequence[Request]) -> set[str]:
 
 def _differences(probe: Probe, ignored: Collection[Column]) -> Iterator[tuple[Sign, set[str]]]:
     """The tables and fields in which a used server differs from a new one. A value of only one run is random."""
-    first, changed, _, last = (tables_in(without(ignored, effect.changes)) for effect in probe)
+    first, changed, _, last = (tables_in(net_without(ignored, effect.changes)) for effect in probe)
     yield Sign.WRITES_OTHER_TABLES, (first ^ changed) | (last ^ changed)
     new, used, used_later, new_later = (_cells(effect, ignored) for effect in probe)
     yield Sign.GIVES_OTHER_VALUES, {str(where) for where, _ in (used & used_later) - (new & new_later)}
@@ -100,6 +100,6 @@ def _cells(effect: Effect, ignored: Collection[Column]) -> set[tuple[Field, Valu
     """
     cells = set()
     for where, value in chain(effect.fields(), *map(TableRow.fields, effect.removed)):
-        if hidden(ignored, where, value) != IGNORED and not shows_day_or_time(value):
+        if hide_if_ignored(ignored, where, value) != IGNORED and not shows_day_or_time(value):
             cells.add((where, value))
     return cells

@@ -18,7 +18,7 @@ from pghc.explore._model.warning import Caveat, Note, OperationWrites, Sign, War
 def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> list[Caveat]:
     found: list[Caveat] = []
     for behaviour in behaviours:
-        found += _parameters(behaviour)
+        found += _parameter_warnings(behaviour)
         if sign := _why_untested(behaviour):
             answer, output = behaviour.effects[0].answer, evidence.observations.outputs.get(behaviour.name, "")
             found.append(Caveat(WarningKind.UNTESTED, behaviour.name, sign, answer=answer, output=output))
@@ -63,7 +63,7 @@ def _lists_errors(effect: Effect) -> bool:
     return not effect.failed and any(where.path[:2] == ("errors", "0") for where, _ in effect.answer.fields())
 
 
-def _parameters(behaviour: Behaviour) -> Iterator[Caveat]:
+def _parameter_warnings(behaviour: Behaviour) -> Iterator[Caveat]:
     """Warn of a placeholder such as ``@id`` in the transaction's SQL.
 
     sqlc writes ``where id = @id``. Postgres reads that as ``where id = abs(id)``, and does not complain.
@@ -102,8 +102,8 @@ def _writes_without_rows(behaviour: Behaviour, definitions: sql_text.Definitions
 
     Postgres tells which tables were targets, but a cascade has targets, too. So the SQL must also name the write.
     """
-    targets = set(map(sql_text.bare, behaviour.targets))
-    written = set(map(sql_text.bare, behaviour.writes))
+    targets = set(map(sql_text.bare_name, behaviour.targets))
+    written = set(map(sql_text.bare_name, behaviour.writes))
     found = {}
     for statement in sorted(behaviour.sql):
         for write in sql_text.writes(statement):
@@ -120,23 +120,23 @@ def _unlike_clients(behaviour: Behaviour) -> Iterator[Caveat]:
     """
     if len(behaviour.by_client) < 2:
         return
-    first, *others = [_work(client, effect) for client, effect in sorted(behaviour.by_client.items())]
+    first, *others = [_client_writes(client, effect) for client, effect in sorted(behaviour.by_client.items())]
     for other in others:
         if (other.failed, other.tables) != (first.failed, first.tables):
             yield Caveat(WarningKind.CLIENT, behaviour.name, clients=(first, other))
             return
-    rows, other_rows = _replaced(behaviour.by_client[1]), _replaced(behaviour.by_client[2])
+    rows, other_rows = _replaced_identities(behaviour.by_client[1]), _replaced_identities(behaviour.by_client[2])
     if rows and other_rows and rows.isdisjoint(other_rows) and not behaviour.has_met_its_client:
         tables = tuple(sorted({row.table.name for row in rows}))
         yield Caveat(WarningKind.CLIENT, behaviour.name, Sign.CLIENTS_HAVE_OWN_ROWS, tables)
 
 
-def _work(client: int, effect: Effect) -> OperationWrites:
+def _client_writes(client: int, effect: Effect) -> OperationWrites:
     tables = {row.table.name for row, _ in effect.changes if not row.is_ignored}
     return OperationWrites(client, effect.failed, () if effect.failed else tuple(sorted(tables)))
 
 
-def _replaced(effect: Effect) -> set[TableRow]:
+def _replaced_identities(effect: Effect) -> set[TableRow]:
     """The identities of the first rows that it has updated or deleted."""
     return {row.identity for row, count in net(effect.changes) if count < 0}
 

@@ -95,12 +95,12 @@ def _relies_on_order(statement: str, row: TableRow, column: str, definitions: sq
 
     ``order by id desc limit 1`` relies on the order of id. In ``order by created_at, id`` it only breaks ties.
     """
-    context = sql_text.reached([statement], definitions)
-    has_one_row = any(key and set(key) <= sql_text.looked_up(statement) for key in row.table.unique)
-    if has_one_row or not any(sql_text.has_name(text, sql_text.bare(row.table.name)) for text in context):
+    context = sql_text.reachable_statements([statement], definitions)
+    has_one_row = any(key and set(key) <= sql_text.lookup_columns(statement) for key in row.table.unique)
+    if has_one_row or not any(sql_text.has_name(text, sql_text.bare_name(row.table.name)) for text in context):
         return False
     times = {name.lower() for name, value in row.cells.items() if shows_seconds(value)}
-    deciding = sql_text.compared(statement)
+    deciding = sql_text.compared_words(statement)
     for key in sql_text.sort_keys(statement):
         if key in times:
             break

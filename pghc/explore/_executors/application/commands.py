@@ -89,12 +89,12 @@ class Application:
         """Run ``migrate`` or ``seed``."""
         seconds = SET_UP_FACTOR * self.timeout
         if isinstance(step, str):
-            if code := self._shell(f"`{key}`", step, seconds, {}, None):
+            if code := self._run_shell(f"`{key}`", step, seconds, {}, None):
                 remedy = GET_THE_EXTENSION if NO_EXTENSION.search(self.outputs()) else "Correct that command."
                 raise self.refusal(f"`{key}` ended with exit code {code}", remedy)
             return
         try:
-            self._function(f"`{key}`", lambda: self._call(step, self._url), seconds)
+            self._run_in_worker(f"`{key}`", lambda: self._call(step, self._url), seconds)
         except BadInput:
             raise
         except Exception as error:
@@ -105,9 +105,11 @@ class Application:
         """Run an operation as this client. The effect has only what the client has learned."""
         what = f"operation {name!r}"
         if isinstance(operation, str):
-            effect = self._commanded(what, operation, client)
+            effect = self._run_command_operation(what, operation, client)
         else:
-            effect = self._function(what, lambda: self._called(name, operation, client), self.timeout)
+            effect = self._run_in_worker(
+                what, lambda: self._run_function_operation(name, operation, client), self.timeout
+            )
         return replace(effect, answer=effect.answer.rewritten(self._without_password))
 
     def check_server(self, what: str, effect: Effect) -> None:
@@ -140,7 +142,7 @@ class Application:
             if time.monotonic() > deadline:
                 raise self.refusal(f"`serve` did not open port {self._port} within {seconds:g} s", remedy)
             time.sleep(0.02)
-        while self.settings.ready and (code := self._shell("`ready`", self.settings.ready, seconds, {}, None)):
+        while self.settings.ready and (code := self._run_shell("`ready`", self.settings.ready, seconds, {}, None)):
             if code in _CANNOT_RUN:
                 raise self.refusal(f"`ready` cannot run (exit code {code})", "Correct its command, or its PATH.")
             if serve.exit_code():
@@ -180,7 +182,7 @@ class Application:
             remedy = _FOR_ASYNCPG
         return BadInput(what, remedy + outputs)
 
-    def _shell(self, what: str, text: str, seconds: float, more: dict[str, str], most_bytes: int | None) -> int:
+    def _run_shell(self, what: str, text: str, seconds: float, more: dict[str, str], most_bytes: int | None) -> int:
         """Run a shell command with ``more`` variables, and return its exit code."""
         self._command = command = ShellCommand(
             text, self._folder, self.settings.folder, self.variables | more, "command"
@@ -196,15 +198,15 @@ class Application:
             if time.monotonic() > deadline:
                 raise self._too_slow(what, seconds)
 
-    def _function(self, what: str, work: Callable[[], _Result], seconds: float) -> _Result:
+    def _run_in_worker(self, what: str, work: Callable[[], _Result], seconds: float) -> _Result:
         self._command = None
         future = self._worker.submit(work)
         if not wait([future], seconds).done:
             raise self._too_slow(what, seconds)
         return future.result()
 
-    def _commanded(self, what: str, text: str, client: int) -> Effect:
-        code = self._shell(what, text, self.timeout, {"CLIENT": str(client), **self._curl.variables}, MOST_BYTES)
+    def _run_command_operation(self, what: str, text: str, client: int) -> Effect:
+        code = self._run_shell(what, text, self.timeout, {"CLIENT": str(client), **self._curl.variables}, MOST_BYTES)
         assert self._command
         if code in _CANNOT_RUN:
             raise self.refusal(f"{what} cannot run (exit code {code})", "Correct its command, or its PATH.")
@@ -214,7 +216,7 @@ class Application:
         except answers.Unfit as error:
             raise BadInput(f"{what} {error.args[0]}", error.args[1]) from None
 
-    def _called(self, name: str, function: Callable[..., object], client: int) -> Effect:
+    def _run_function_operation(self, name: str, function: Callable[..., object], client: int) -> Effect:
         """Run an operation that is a function, and return what its client gets.
 
         The answer is read here, because an ORM may send its query only then.

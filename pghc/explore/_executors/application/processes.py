@@ -82,7 +82,7 @@ class ShellCommand:
                 stderr=errors,
                 start_new_session=True,
             )
-        self._note = folder.running / f"{self._popen.pid} {_began(self._popen.pid)}"
+        self._note = folder.running / f"{self._popen.pid} {_start_time(self._popen.pid)}"
         self._note.touch()
         # Popen.wait with a timeout would poll, and see the end up to 50 ms late
         self._waiter = threading.Thread(target=self._popen.wait, daemon=True)
@@ -142,7 +142,7 @@ def _remove(folder: Folder) -> None:
     shutil.rmtree(folder.path, ignore_errors=True)
 
 
-def _began(pid: int) -> float:
+def _start_time(pid: int) -> float:
     """Seconds from the boot to the start of a process. A step of the clock moves both."""
     return psutil.Process(pid).create_time() - psutil.boot_time()
 
@@ -150,7 +150,7 @@ def _began(pid: int) -> float:
 def _is_reused(pid: int, began: float) -> bool:
     """Whether a later process has this id. Each reader calculates the time of the boot, which may differ a little."""
     with suppress(psutil.Error):
-        return abs(_began(pid) - began) > 2
+        return abs(_start_time(pid) - began) > 2
     return False
 
 

@@ -58,12 +58,12 @@ def held_tables(admin: BoundedConnection) -> list[int]:
     return [oid for (oid,) in admin.execute(_HELD)]
 
 
-def end_all(admin: BoundedConnection) -> None:
+def end_connections(admin: BoundedConnection) -> None:
     """Terminate all database connections of the application."""
     admin.execute(f"select pg_terminate_backend(pid, 10000) from pg_stat_activity where {_OF_THE_APPLICATION}")
 
 
-class _Rest(NamedTuple):
+class _RemainingWork(NamedTuple):
     """The work that a branch does after its answer. A run gets up to ``seconds`` to reach the ``goal``."""
 
     goal: Uses
@@ -77,7 +77,7 @@ class BackgroundWork:
     """
 
     def __init__(self) -> None:
-        self._rests: dict[Hashable, _Rest] = {}
+        self._rests: dict[Hashable, _RemainingWork] = {}
 
     def wait(self, beginning: Hashable, measure: Callable[[], Uses]) -> None:
         uses = measure()
@@ -92,13 +92,13 @@ class BackgroundWork:
             uses = measure()
 
 
-def _watch(uses: Uses, measure: Callable[[], Uses]) -> _Rest:
+def _watch(uses: Uses, measure: Callable[[], Uses]) -> _RemainingWork:
     """Measure a new branch until its work pauses, to learn what its later runs must wait for."""
     answered = latest = time.monotonic()
     while time.monotonic() < latest + WATCH_SECONDS:
         if latest > answered + LONGEST_WATCH_SECONDS:
-            return _Rest(Uses(), 0)
+            return _RemainingWork(Uses(), 0)
         time.sleep(0.02)
         if (now := measure()) != uses:
             uses, latest = now, time.monotonic()
-    return _Rest(uses, 2 * (latest - answered) + WATCH_SECONDS)
+    return _RemainingWork(uses, 2 * (latest - answered) + WATCH_SECONDS)

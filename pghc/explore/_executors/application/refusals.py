@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from pghc.explore._executors.application.commands import Application
 from pghc.explore._executors.application.statement_log import LoggedActivity
-from pghc.explore._executors.contract import Unreplicated, add_a_key, kind_of_ddl
+from pghc.explore._executors.contract import Unreplicated, kind_of_ddl, missing_key_remedy
 from pghc.explore._postgres.catalog import Catalog
 from pghc.plumbing.connections import BoundedConnection
 
@@ -48,7 +48,7 @@ class ApplicationGuard:
                 self._refuse(what, f"it uses {used.what}", used.remedy)
         for error in seen.errors:
             if _NO_REPLICA_IDENTITY in error:
-                self._refuse(what, f"Postgres {error}", add_a_key(self._catalog))
+                self._refuse(what, f"Postgres {error}", missing_key_remedy(self._catalog))
 
     @contextmanager
     def allowing_ddl(self) -> Iterator[None]:

@@ -55,7 +55,7 @@ def prepare(application: Application, scratch: Scratch, progress: Progress) -> N
         # Postgres cannot copy a database that is in use
         application.stop_server()
         application.close_connections()
-        quiescence.end_all(admin)
+        quiescence.end_connections(admin)
         admin.execute(f"alter role {OWNER} nosuperuser")
         for (role,) in admin.execute(_ROLES).fetchall():
             admin.execute(sql.SQL(f"grant {{}} to {OWNER}").format(sql.Identifier(role)))

@@ -34,12 +34,12 @@ class WalReader:
         for (sequence,) in admin.execute(_CACHED).fetchall():  # else a connection keeps numbers for later
             admin.execute(f"alter sequence {sequence} cache 1".encode())
         ((unlogged,),) = admin.execute(_UNLOGGED)
-        self._names = catalog.named(unlogged)
+        self._names = catalog.names_of(unlogged)
         ((self._position,),) = admin.execute("select pg_current_wal_flush_lsn()")
 
     def used_sequences(self) -> frozenset[str]:
         """All sequences that the application may have used so far. A run need not look at the others."""
         ((self._position, oids, databases),) = self._admin.execute(_LOGGED, [self._position])
-        self._names |= self._catalog.named(oids)
+        self._names |= self._catalog.names_of(oids)
         self.second_databases.update(databases)
         return self._names

@@ -23,7 +23,7 @@ from pghc.explore._executors.application.commands import Application
 from pghc.explore._executors.application.quiescence import BackgroundWork, Uses
 from pghc.explore._executors.application.statement_log import LoggedActivity, StatementLog
 from pghc.explore._executors.application.wal import WalReader
-from pghc.explore._executors.contract import completed, now, with_hidden_sql
+from pghc.explore._executors.contract import complete_from_sql, now, with_hidden_sql
 from pghc.explore._model import sql_text
 from pghc.explore._model.evidence import Request, UnrepeatableWork
 from pghc.explore._model.history import Effect, ReadSet, TransactionTimes
@@ -169,7 +169,7 @@ class Workbench:
             commits = self.database.read_commits(what)
             draws = self._draws(start)
             writes = list(chain.from_iterable(self._decoder.commits()))
-        held_before, self._held = self._held, self.catalog.named(quiescence.held_tables(self._admin))
+        held_before, self._held = self._held, self.catalog.names_of(quiescence.held_tables(self._admin))
         self.ever_held |= self._held
         activity = self._log.take()
         self._guard.check(what, activity)
@@ -276,4 +276,4 @@ class Workbench:
         words = sql_text.all_words(effect.sql)  # its connection may be gone, so only its SQL can tell the rest
         unlocks = any(word.startswith("pg_advisory_unlock") for word in words)
         keeps_lock = any(map(_SESSION_LOCK.fullmatch, words)) and not unlocks
-        return completed(replace(effect, used_random="random" in words, keeps_lock=keeps_lock))
+        return complete_from_sql(replace(effect, used_random="random" in words, keeps_lock=keeps_lock))

@@ -29,7 +29,7 @@ def newest(answer: T) -> T:
 
 # The first cell of each lesson imports this module, so it sees all cells with answers
 if shell := current_shell():
-    shell.events.register("pre_run_cell", cells.begins)
+    shell.events.register("pre_run_cell", cells.before_cell)
     shell.events.register("pre_run_cell", files.follow_changes)
-    shell.events.register("post_run_cell", cells.ends)
+    shell.events.register("post_run_cell", cells.after_cell)
     shell.events.register("post_run_cell", files.remember_imports)

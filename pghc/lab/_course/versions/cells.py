@@ -37,14 +37,14 @@ _texts: dict[str | None, str] = {}
 _before: list[object] = []
 
 
-def begins(cell: Any) -> None:
+def before_cell(cell: Any) -> None:
     """Record the cell's text and the notebook's values. IPython calls this before each cell."""
     _before[:] = current_shell().user_ns.values()
     if cell.cell_id:
         _texts[cell.cell_id] = cell.raw_cell
 
 
-def ends(result: Any) -> None:
+def after_cell(result: Any) -> None:
     """Record which values the cell has defined. IPython calls this after each cell, also one that has failed."""
     if result is None:  # it was interrupted before it had a result
         return

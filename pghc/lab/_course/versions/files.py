@@ -17,7 +17,7 @@ from pghc.lab._course.versions.parts import is_readers, parts_of
 T = TypeVar("T")
 
 
-class Loaded(NamedTuple):
+class LoadedModule(NamedTuple):
     """One of the reader's imported modules, with a copy of its file.
 
     ``content``: of the file when we first saw the module. ``is_certain``: Python has imported just that.
@@ -42,7 +42,7 @@ class Member(NamedTuple):
 
 
 #: By the name of each imported module. None for one that is not the reader's.
-_loaded: dict[str, Loaded | None] = {}
+_loaded: dict[str, LoadedModule | None] = {}
 #: By the id of their value.
 _members: dict[int, Member] = {}
 #: The folders from which an answer has had code.
@@ -52,7 +52,7 @@ _checked_folders: set[Path] = set()
 def remember_imports(_result: object = None) -> None:
     """Note the files that have just been imported."""
     for name in sys.modules.keys() - _loaded.keys():
-        _loaded[name] = _described(name, is_new=True)
+        _loaded[name] = _inspect_module(name, is_new=True)
 
 
 def follow_changes(_cell: object = None) -> None:
@@ -68,7 +68,7 @@ def follow_changes(_cell: object = None) -> None:
 
 def own_modules(answer: object) -> list[ModuleType]:
     """The reader's modules in the folders from which ``answer`` has code."""
-    return [each.module for each in _beside(answer)]
+    return [each.module for each in _modules_beside(answer)]
 
 
 def folder_of(module: ModuleType) -> Path:
@@ -80,7 +80,7 @@ def folder_of(module: ModuleType) -> Path:
 
 def newest(answer: T) -> T:
     """The version of an answer that its file has now. Raises `BadInput` if that cannot be imported."""
-    loaded = _beside(answer)
+    loaded = _modules_beside(answer)
     member = _members.get(id(answer))
     may_have_changed = not all(each.is_certain for each in loaded)
     if any(map(_has_changed, loaded)) or (member and may_have_changed):
@@ -108,7 +108,7 @@ def _module_of(part: object) -> ModuleType | None:
     return sys.modules.get(part.__module__) if isinstance(part, type | FunctionType) else None
 
 
-def _beside(answer: object) -> list[Loaded]:
+def _modules_beside(answer: object) -> list[LoadedModule]:
     """The reader's loaded modules in the folders from which ``answer`` has code.
 
     A file may get a constant from a neighbour, which leaves no trace. So all files of a folder count together.
@@ -121,7 +121,7 @@ def _beside(answer: object) -> list[Loaded]:
     return _in_folders(folders)
 
 
-def _in_folders(folders: set[Path]) -> list[Loaded]:
+def _in_folders(folders: set[Path]) -> list[LoadedModule]:
     """The reader's modules in the order of ``sys.modules``, which lists each module after its imports."""
     if not folders:
         return []
@@ -129,14 +129,14 @@ def _in_folders(folders: set[Path]) -> list[Loaded]:
     return [each for each in readers if folder_of(each.module) in folders]
 
 
-def _look_up(name: str) -> Loaded | None:
+def _look_up(name: str) -> LoadedModule | None:
     known = _loaded.get(name)
     if name not in _loaded or (known and known.module is not sys.modules.get(name)):
-        _loaded[name] = _described(name, is_new=False)
+        _loaded[name] = _inspect_module(name, is_new=False)
     return _loaded[name]
 
 
-def _described(name: str, *, is_new: bool) -> Loaded | None:
+def _inspect_module(name: str, *, is_new: bool) -> LoadedModule | None:
     """Note a module's members and read its file. Returns None if the module is not one of the reader's files.
 
     ``is_new``: the module was imported just now. Otherwise its file may have changed since.
@@ -152,7 +152,7 @@ def _described(name: str, *, is_new: bool) -> Loaded | None:
         return None
     _note_members(module)
     is_certain = is_new or file.stat().st_mtime < psutil.Process().create_time()
-    return Loaded(module, file, file.read_bytes(), is_certain)
+    return LoadedModule(module, file, file.read_bytes(), is_certain)
 
 
 def _note_members(module: ModuleType) -> None:
@@ -163,13 +163,13 @@ def _note_members(module: ModuleType) -> None:
             _members.setdefault(id(value), Member(value, module, name))
 
 
-def _has_changed(loaded: Loaded) -> bool:
+def _has_changed(loaded: LoadedModule) -> bool:
     with suppress(FileNotFoundError):  # then the imported version is the only one
         return loaded.content != loaded.file.read_bytes()
     return False
 
 
-def _reload(loaded: list[Loaded]) -> None:
+def _reload(loaded: list[LoadedModule]) -> None:
     """Run the modules' files again. All modules get their new content, or none does."""
     loaded = [each for each in loaded if each.file.exists()]
     changed = [each for each in loaded if _has_changed(each)]
@@ -188,11 +188,11 @@ def _reload(loaded: list[Loaded]) -> None:
         what = f"your file has changed, and cannot be imported: {raised(error)}"
         raise BadInput(what, "Correct it, and save it.") from error
     for each in loaded:
-        _loaded[each.module.__name__] = _described(each.module.__name__, is_new=True)
+        _loaded[each.module.__name__] = _inspect_module(each.module.__name__, is_new=True)
     remember_imports()  # the new versions may import further files
 
 
-def _run_again(loaded: Loaded) -> None:
+def _run_again(loaded: LoadedModule) -> None:
     """Empty a module, and execute its file's current source in it.
 
     `importlib.reload` would keep deleted names, and take old bytecode after a quick edit of the same length.

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Any
 
 from pghc.cluster import Backend
 from pghc.errors import BadInput, ClusterError, Unavailable
-from pghc.faults._actions import able
+from pghc.faults._actions import require_ability
 from pghc.faults.injection import Faults
 from pghc.lab._course.checking import unwritten
 from pghc.lab._course.versions import newest
 from pghc.lab._course.versions.files import folder_of, own_modules
 from pghc.lab._notebook.time_limits import in_thread
 from pghc.lab._raft.entries import BLANK, IN_SNAPSHOT, Log, RaftEntry, lacks
-from pghc.lab._raft.moments import Moment, Shown, loss
+from pghc.lab._raft.moments import Moment, ShownServer, describe_loss
 from pghc.lab._raft.processes.child import Code, ServerJob
 from pghc.lab._raft.processes.client import Client
 from pghc.lab._raft.processes.network import Endpoint, Network
@@ -98,7 +98,7 @@ class Servers:
         self._code = code
         self._folder = folder
         self._stack = stack
-        self._network = Network(able(backend, "partition").links)
+        self._network = Network(require_ability(backend, "partition").links)
         self._threads: list[Future[None]] = []
         self._processes: dict[str, ServerProcess] = {}
         self._last_words: dict[str, ServerReport] = {}
@@ -164,14 +164,16 @@ class Servers:
         for region in self.regions:
             if region not in reports:
                 reports[region] = self._last_words[region]._replace(role="dead")
-            for position, entry in enumerate(self._labelled(reports[region].committed), 1):
+            for position, entry in enumerate(self._label_entries(reports[region].committed), 1):
                 if entry != IN_SNAPSHOT:
                     self._committed.add((position, entry))
         servers = []
         for region in self.regions:
             report = reports[region]
             name = f"{region} ✂" if region == self._cut_off else region
-            servers.append(Shown(name, report.role, report.term, self._labelled(report.log), dropped=report.dropped))
+            servers.append(
+                ShownServer(name, report.role, report.term, self._label_entries(report.log), dropped=report.dropped)
+            )
         lost = []
         highest = max(server.term for server in servers)
         for row, server in enumerate(servers):
@@ -179,16 +181,16 @@ class Servers:
                 for position, entry in sorted(self._committed - set(enumerate(server.log, 1))):
                     lost.append((row, position))
                     if entry.request != BLANK or self._heading == NO_LOSS:
-                        self._heading = loss(entry, position, server)
+                        self._heading = describe_loss(entry, position, server)
         self._moments.append(Moment(text, servers, frozenset(self._committed), lost=lost))
 
     def figure(self) -> Plot:
         """The logs at each `note`."""
-        from pghc.lab._raft.figure import logs
+        from pghc.lab._raft.figure import draw_logs
 
         if not self._moments:
             raise BadInput("there is nothing to draw", "Call note() while the servers run.")
-        return logs(self._moments, self._heading)
+        return draw_logs(self._moments, self._heading)
 
     # Faults. An election may come between finding the leader and the fault, so each looks again afterwards.
 
@@ -245,7 +247,7 @@ class Servers:
         for region in self.regions:
             self._network.send(address, region, json.dumps({"kind": kind, "term": 0, "request": request}))
 
-    def _labelled(self, log: Log) -> Log:
+    def _label_entries(self, log: Log) -> Log:
         """The log with the clients' names in place of their request ids, and with the known entries of its snapshot."""
         committed = dict(self._committed)
         labelled = []

@@ -14,7 +14,7 @@ from pghc.lab._course.captured_prints import one_case
 from pghc.lab._course.checking import Wrong
 from pghc.lab._raft.entries import BLANK, Log, RaftEntry, show
 from pghc.lab._raft.search import rules as raft
-from pghc.lab._raft.search.rules import RaftRules, entry, given, last_term, on_quorum
+from pghc.lab._raft.search.rules import RaftRules, describe_arguments, entry, last_term, on_quorum
 from pghc.lab._raft.search.runs import TERMS
 
 LONGEST = 4
@@ -22,7 +22,7 @@ LONGEST = 4
 _NOT_FOUND = "The search finds no lost entry, but"
 
 
-def votes(rules: RaftRules) -> None:
+def check_votes(rules: RaftRules) -> None:
     """Raise `Wrong` if neither of two servers votes for the other, or if one grants a vote that Raft refuses."""
     pairs = [*_pairs(), *product(_long_logs(), _long_logs())]
     may_vote = cache(rules.may_vote)
@@ -36,18 +36,18 @@ def votes(rules: RaftRules) -> None:
     for mine, theirs in pairs:
         if may_vote(mine, theirs) and not raft.may_vote(mine, theirs):
             rules.may_vote(mine, theirs)  # for what it prints
-            vote = f"for {given(mine=mine, theirs=theirs)} you vote"
+            vote = f"for {describe_arguments(mine=mine, theirs=theirs)} you vote"
             raise Wrong(f"{_NOT_FOUND} {vote}. The candidate lacks your last entry, which may be committed.")
 
 
-def messages(rules: RaftRules) -> None:
+def check_messages(rules: RaftRules) -> None:
     """Raise `Wrong` if a follower handles a leader's message differently than in Raft."""
     for log, before, term_before, entries in dict.fromkeys(_messages()):
         found = rules.receive(log, before, term_before, entries)
         expected = raft.receive(log, before, term_before, entries)
         if found == expected:
             continue
-        arguments = given(log=log, before=before, term_before=term_before, entries=entries)
+        arguments = describe_arguments(log=log, before=before, term_before=term_before, entries=entries)
         if found is None:
             reason = "This log has all that the leader's has before these entries, so they fit."
             raise Wrong(f"You refuse too much. For {arguments} you return None. {reason}")
@@ -62,20 +62,20 @@ def messages(rules: RaftRules) -> None:
         raise Wrong(f"{_NOT_FOUND} for {arguments} you return {show(found)}. {reason}.")
 
 
-def commits(rules: RaftRules) -> None:
+def check_commits(rules: RaftRules) -> None:
     """Raise `Wrong` if a leader commits fewer entries than in Raft, or more than is safe."""
-    for log, term, copies in dict.fromkeys(_counts()):
+    for log, term, copies in dict.fromkeys(_commit_inputs()):
         found = rules.committed(log, term, copies)
-        arguments = given(log=log, term=term, copies=list(copies))
+        arguments = describe_arguments(log=log, term=term, copies=list(copies))
         if found < (least := raft.committed(log, term, copies)):
             reason = f"No later leader can lack {log[least - 1].request}, and the third server may stay down."
             raise Wrong(f"You commit too little. For {arguments} you return {found}. {reason}")
-        if found > _certain(log, term, copies):
+        if found > _most_committable(log, term, copies):
             reason = f"Raft does not commit {log[found - 1].request} here. Could a server without it still be elected?"
             raise Wrong(f"{_NOT_FOUND} for {arguments} you return {found}. {reason}")
 
 
-def _certain(log: Log, term: int, copies: tuple[int, ...]) -> int:
+def _most_committable(log: Log, term: int, copies: tuple[int, ...]) -> int:
     """How many entries a rule may commit. Raft's own rule is simpler, and commits fewer in two cases.
 
     An entry on all servers is safe. So is one of the previous term on a quorum: no leader in between has made a rival.
@@ -99,20 +99,20 @@ def _pairs() -> list[tuple[Log, Log]]:
     pairs = []
     for one, other in product(_logs(), repeat=2):
         shared = {term for term, _ in one} & {term for term, _ in other}
-        if all(_older(one, term) == _older(other, term) for term in shared):
+        if all(_entries_before_term(one, term) == _entries_before_term(other, term) for term in shared):
             pairs.append((one, other))
     pairs.sort(key=lambda pair: len(pair[0]) + len(pair[1]))
-    retried = [(_retried(one), _retried(other)) for one, other in pairs]
-    blank = [(_blank(one), _blank(other)) for one, other in pairs]
+    retried = [(_with_same_requests(one), _with_same_requests(other)) for one, other in pairs]
+    blank = [(_with_blank_requests(one), _with_blank_requests(other)) for one, other in pairs]
     return pairs + retried + blank
 
 
-def _retried(log: Log) -> Log:
+def _with_same_requests(log: Log) -> Log:
     """The log if each leader gets the same requests, because their clients ask again."""
     return tuple(RaftEntry(item.term, entry(1, position).request) for position, item in enumerate(log, 1))
 
 
-def _blank(log: Log) -> Log:
+def _with_blank_requests(log: Log) -> Log:
     return tuple(RaftEntry(item.term, BLANK) for item in log)
 
 
@@ -125,7 +125,7 @@ def _long_logs() -> list[Log]:
     return [(RaftEntry(term, BLANK),) * length for length, term in product((1, 9, 10, 1200), terms)]
 
 
-def _older(log: Log, term: int) -> Log:
+def _entries_before_term(log: Log, term: int) -> Log:
     return tuple(item for item in log if item.term < term)
 
 
@@ -136,9 +136,9 @@ def _messages() -> Iterator[tuple[Log, int, int, Log]]:
             yield log, before, last_term(leaders[:before]), leaders[before:]
 
 
-def _counts() -> Iterator[tuple[Log, int, tuple[int, ...]]]:
+def _commit_inputs() -> Iterator[tuple[Log, int, tuple[int, ...]]]:
     """A leader's log, its term, and what it knows of the copies."""
-    for log in filter(None, [*_logs(), *map(_blank, _logs())]):
+    for log in filter(None, [*_logs(), *map(_with_blank_requests, _logs())]):
         for term in range(last_term(log), TERMS + 1):
             for followers in product(range(len(log) + 1), repeat=2):
                 yield log, term, (len(log), *followers)

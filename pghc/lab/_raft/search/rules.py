@@ -68,7 +68,7 @@ class RaftRules:
     committed: Callable[[Log, int, tuple[int, ...]], int] = committed
 
 
-def readers(
+def wrap_readers_rules(
     may_vote: Answer | None = None, receive: Answer | None = None, committed: Answer | None = None
 ) -> RaftRules:
     """Rules that ask the reader's functions. They raise `Wrong` for a result of the wrong kind."""
@@ -79,12 +79,12 @@ def readers(
     )
 
 
-def remembering(rules: RaftRules) -> RaftRules:
+def cache_rules(rules: RaftRules) -> RaftRules:
     """The same rules, but each is asked only once for an input."""
     return RaftRules(cache(rules.may_vote), cache(rules.receive), cache(rules.committed))
 
 
-def given(**arguments: object) -> str:
+def describe_arguments(**arguments: object) -> str:
     """The arguments of a rule in a message. A tuple is a log."""
     shown = {name: show(value) if isinstance(value, tuple) else value for name, value in arguments.items()}
     return ", ".join(f"{name} = {value}" for name, value in shown.items())
@@ -94,7 +94,9 @@ def _may_vote(answer: Answer) -> Callable[[Log, Log], bool]:
     def rule(mine: Log, theirs: Log) -> bool:
         result = _ask(answer, mine=mine, theirs=theirs)
         if result is None:
-            raise Wrong(f"For {given(mine=mine, theirs=theirs)} your answer returns None. Return True or False.")
+            raise Wrong(
+                f"For {describe_arguments(mine=mine, theirs=theirs)} your answer returns None. Return True or False."
+            )
         return bool(result)
 
     return rule
@@ -109,7 +111,7 @@ def _receive(answer: Answer) -> Callable[[Log, int, int, Log], Log | None]:
         known = _as_list(log + entries)
         if not isinstance(result, list) or any(item not in known for item in result):
             remedy = "Return a list of entries from log and entries, or None to refuse."
-            raise Wrong(f"For {given(**arguments)} your answer returns {result!r}. {remedy}")
+            raise Wrong(f"For {describe_arguments(**arguments)} your answer returns {result!r}. {remedy}")
         return tuple(RaftEntry(item["term"], item["request"] or BLANK) for item in result)
 
     return rule
@@ -119,7 +121,7 @@ def _committed(answer: Answer) -> Callable[[Log, int, tuple[int, ...]], int]:
     def rule(log: Log, term: int, copies: tuple[int, ...]) -> int:
         result = _ask(answer, log=log, term=term, copies=list(copies))
         if isinstance(result, bool) or not isinstance(result, Integral) or not 0 <= int(result) <= len(log):
-            arguments = given(log=log, term=term, copies=list(copies))
+            arguments = describe_arguments(log=log, term=term, copies=list(copies))
             raise Wrong(f"For {arguments} your answer returns {result!r}. Return a number from 0 to {len(log)}.")
         return int(result)
 
@@ -136,7 +138,7 @@ def _ask(answer: Answer, /, **arguments: object) -> object:
     except NotImplementedError:
         raise
     except Exception as error:
-        raise Wrong(f"For {given(**arguments)} your answer raised {raised(error)}") from error
+        raise Wrong(f"For {describe_arguments(**arguments)} your answer raised {raised(error)}") from error
     for name, log in logs.items():
         if lists[name] == _as_list(log):
             continue
@@ -146,7 +148,7 @@ def _ask(answer: Answer, /, **arguments: object) -> object:
             remedy = "It also returns None, which refuses the entries. Return the new log, or refuse without a change."
         else:
             remedy = "The server still needs that list, so leave it as it is."
-        raise Wrong(f"For {given(**arguments)} your answer changes {name}. {remedy}")
+        raise Wrong(f"For {describe_arguments(**arguments)} your answer changes {name}. {remedy}")
     return result
 
 

@@ -59,7 +59,7 @@ class SearchState(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Searched:
+class LostEntrySearch:
     """The result of a search, with the number of states that it has visited.
 
     ``run``: the shortest one that loses the committed entry at ``position``. It is empty if there is none.
@@ -70,7 +70,7 @@ class Searched:
     position: int = 0
 
 
-def search(rules: RaftRules) -> Searched:
+def search(rules: RaftRules) -> LostEntrySearch:
     start = SearchState(SearchStep("", (SearchedServer(), SearchedServer(), SearchedServer())), (), None)
     queue = deque([start])
     seen: set[tuple[Servers, Log]] = set()
@@ -81,14 +81,14 @@ def search(rules: RaftRules) -> Searched:
         for step in _steps(state.step.servers, rules):
             if (step.servers, state.committed) in seen:
                 continue
-            seen.update((servers, state.committed) for servers in _renamed(step.servers))
+            seen.update((servers, state.committed) for servers in _permute_servers(step.servers))
             claims = [state.committed, *_claims(step.servers, rules)]
             newest = newest_leader(step.servers)
             for claim in claims:
                 if position := _first_missing(claim, step.servers[newest].log):
-                    return Searched(states, _run(SearchState(step, claim, state)), position)
+                    return LostEntrySearch(states, _path_to(SearchState(step, claim, state)), position)
             queue.append(SearchState(step, max(claims, key=len), state))
-    return Searched(states)
+    return LostEntrySearch(states)
 
 
 def ask_again(run: tuple[SearchState, ...], rules: RaftRules) -> None:
@@ -126,7 +126,8 @@ def _append(servers: Servers, leader: int) -> SearchStep:
     term, log, copies = servers[leader]
     new = entry(term, len(log) + 1)
     return SearchStep(
-        f"{NAMES[leader]} appends {new.request}", _with(servers, {leader: SearchedServer(term, (*log, new), copies)})
+        f"{NAMES[leader]} appends {new.request}",
+        _replace_servers(servers, {leader: SearchedServer(term, (*log, new), copies)}),
     )
 
 
@@ -136,7 +137,7 @@ def _election(servers: Servers, winner: int, voter: int, term: int) -> SearchSte
         voter: SearchedServer(term, servers[voter].log),
     }
     text = f"{NAMES[winner]} wins term {term} with the vote of {NAMES[voter]}"
-    return SearchStep(text, _with(servers, changes), (voter, winner))
+    return SearchStep(text, _replace_servers(servers, changes), (voter, winner))
 
 
 def _messages(servers: Servers, leader: int, follower: int, rules: RaftRules) -> Iterator[SearchStep]:
@@ -155,7 +156,7 @@ def _messages(servers: Servers, leader: int, follower: int, rules: RaftRules) ->
             text = f"{NAMES[leader]} sends {requests} to {NAMES[follower]}"
             if before < copies[follower] and end <= copies[follower]:
                 text = f"an older message of {NAMES[leader]}, with {requests}, reaches {NAMES[follower]} late"
-            yield SearchStep(text, _with(servers, changes), (leader, follower), part)
+            yield SearchStep(text, _replace_servers(servers, changes), (leader, follower), part)
 
 
 def _claims(servers: Servers, rules: RaftRules) -> Iterator[Log]:
@@ -173,11 +174,11 @@ def _first_missing(claim: Log, log: Log) -> int:
     return 0
 
 
-def _with(servers: Servers, changes: dict[int, SearchedServer]) -> Servers:
+def _replace_servers(servers: Servers, changes: dict[int, SearchedServer]) -> Servers:
     return tuple(changes.get(index, server) for index, server in enumerate(servers))
 
 
-def _renamed(servers: Servers) -> Iterator[Servers]:
+def _permute_servers(servers: Servers) -> Iterator[Servers]:
     """The same servers under all other names. They have the same future, so only one of them is searched."""
     for order in permutations(range(len(servers))):
         renamed = []
@@ -187,7 +188,7 @@ def _renamed(servers: Servers) -> Iterator[Servers]:
         yield tuple(renamed)
 
 
-def _run(last: SearchState) -> tuple[SearchState, ...]:
+def _path_to(last: SearchState) -> tuple[SearchState, ...]:
     """The states that lead to ``last``, from the first step on."""
     run = []
     while last.earlier:

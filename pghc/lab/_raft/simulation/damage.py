@@ -10,7 +10,7 @@ from typing import Any
 
 from pghc.lab._raft.answers import is_answer
 from pghc.lab._raft.entries import IN_SNAPSHOT, Log, RaftEntry, lacks, show
-from pghc.lab._raft.moments import Shown
+from pghc.lab._raft.moments import ShownServer
 from pghc.lab._raft.simulation.invariants import Invariants
 from pghc.lab._raft.simulation.judge import Broken
 from pghc.lab._raft.simulation.playing import Simulation
@@ -20,14 +20,14 @@ from pghc.lab._raft.simulation.world import CLIENT, is_request
 from pghc.lab._raft.state import Layout, ServerState, StateReader
 
 
-class Examiner:
+class DamageFinder:
     """Follows the calls of a run, and says for each whether it does something that Raft forbids.
 
     ``servers``: each after its last call. ``committed``: by position, the entry and the term of its commit.
     """
 
     def __init__(self, layout: Layout, names: str) -> None:
-        self.servers = {name: Shown(name, "follower", 0, ()) for name in names}
+        self.servers = {name: ShownServer(name, "follower", 0, ()) for name in names}
         self.committed: dict[int, tuple[RaftEntry, int]] = {}
         self._reader = StateReader(layout, names, is_request)
         self._has_positions = False
@@ -42,20 +42,20 @@ class Examiner:
         name = call.server
         state = self._reader.read(name, server)
         old = self.servers[name]
-        new = self.servers[name] = Shown(name, state.role, state.term, state.log, state.vote, state.dropped)
+        new = self.servers[name] = ShownServer(name, state.role, state.term, state.log, state.vote, state.dropped)
         if state.unreadable or call.has_raised:  # the call's own failure says more
             return None
         has_sent = any(receiver != CLIENT for receiver, _ in call.sent)
-        broken_invariant = self._invariant(call, state, has_sent=has_sent)
+        broken_invariant = self._check_invariants(call, state, has_sent=has_sent)
         details = {
-            "A server leads without a quorum's votes": self._election(call, old, new),
-            "A timer is not restarted": self._same_alarm(call, server),
+            "A server leads without a quorum's votes": self._check_election(call, old, new),
+            "A timer is not restarted": self._check_alarm(call, server),
         }
         self._has_positions = state.has_positions
         if self._has_positions:
-            details["An entry is lost"] = self._shorter_log(call, old, new)
-            details["An entry is committed too early"] = self._commit(call, state.commit, new)
-            details["A leader lacks a committed entry"] = self._incomplete(new)
+            details["An entry is lost"] = self._check_dropped_entries(call, old, new)
+            details["An entry is committed too early"] = self._check_commit(call, state.commit, new)
+            details["A leader lacks a committed entry"] = self._check_leader_completeness(new)
         if has_sent:
             self._sent_with[name] = new.log
         return broken_invariant or next((Broken(kind, detail) for kind, detail in details.items() if detail), None)
@@ -68,7 +68,7 @@ class Examiner:
                 lost.append((index, position))
         return lost
 
-    def _invariant(self, call: ServerCall, state: ServerState, *, has_sent: bool) -> Broken | None:
+    def _check_invariants(self, call: ServerCall, state: ServerState, *, has_sent: bool) -> Broken | None:
         try:
             if call.event in ("start", "restart"):
                 self._invariants.after_restart(call.server, state)
@@ -78,7 +78,7 @@ class Examiner:
             return broken
         return None
 
-    def _election(self, call: ServerCall, old: Shown, new: Shown) -> str:
+    def _check_election(self, call: ServerCall, old: ShownServer, new: ShownServer) -> str:
         if new.term != old.term:
             self._heard[new.name] = {new.name}
         heard = self._heard[new.name]
@@ -91,13 +91,13 @@ class Examiner:
             return f"{new.name} becomes the leader of term {new.term}, in which it has heard from {count}"
         return ""
 
-    def _same_alarm(self, call: ServerCall, server: Any) -> str:
+    def _check_alarm(self, call: ServerCall, server: Any) -> str:
         old = self._alarms.get(call.server)
         self._alarms[call.server] = new = getattr(server, "alarm", None)
         is_stuck = call.event == "alarm" and new == old
         return f"{call.server}'s timeout expires, and its `alarm` is not set to a later time" if is_stuck else ""
 
-    def _shorter_log(self, call: ServerCall, old: Shown, new: Shown) -> str:
+    def _check_dropped_entries(self, call: ServerCall, old: ShownServer, new: ShownServer) -> str:
         if call.event == "restart":
             before = self._sent_with[new.name]
             for position, entry in enumerate(before, 1):
@@ -113,7 +113,7 @@ class Examiner:
                     return f"{new.name} drops {show((entry,))}, which is committed"
         return ""
 
-    def _commit(self, call: ServerCall, commit: int, new: Shown) -> str:
+    def _check_commit(self, call: ServerCall, commit: int, new: ShownServer) -> str:
         """Record newly committed entries, and describe a commit that comes too early. Otherwise the text is empty.
 
         A server shows that it takes an entry for committed by its `commit`, or by an answer to a client.
@@ -144,19 +144,19 @@ class Examiner:
     def _copies(self, position: int, entry: RaftEntry) -> int:
         return len([each for each in self.servers.values() if not lacks(each.log, position, entry)])
 
-    def _has_own_entry_on_quorum(self, leader: Shown) -> bool:
+    def _has_own_entry_on_quorum(self, leader: ShownServer) -> bool:
         for position, entry in enumerate(leader.log, 1):
             if entry.term == leader.term and self._copies(position, entry) >= self._quorum:
                 return True
         return False
 
-    def _incomplete(self, server: Shown) -> str:
+    def _check_leader_completeness(self, server: ShownServer) -> str:
         if position := self._first_lacking(server):
             entry = show((self.committed[position][0],))
             return f"{server.name} leads term {server.term} without {entry}, which is committed at position {position}"
         return ""
 
-    def _first_lacking(self, server: Shown) -> int:
+    def _first_lacking(self, server: ShownServer) -> int:
         if server.role == "leader" and self._has_positions:
             for position, (entry, term) in self.committed.items():
                 if term <= server.term and lacks(server.log, position, entry):
@@ -166,7 +166,7 @@ class Examiner:
 
 def first_damage(simulation: Simulation, layout: Layout, steps: list[SimulationStep]) -> Broken | None:
     """Play the steps up to their first damage, and return it. None if they have none."""
-    examiner = Examiner(layout, simulation.names)
+    examiner = DamageFinder(layout, simulation.names)
     found = []
 
     def stop_at_damage(call: ServerCall, server: Any) -> None:

@@ -25,7 +25,7 @@ _INTERFACE = "A server takes name, others, network, disk and clock, and has role
 
 def explain(simulation: Simulation, steps: list[SimulationStep], broken: Broken, *, has_seed: bool = True) -> Wrong:
     """The failure, with the figure and the trace of its shrunk run. ``has_seed``: a seed has made the steps."""
-    from pghc.lab._raft.figure import COMPACT, logs
+    from pghc.lab._raft.figure import COMPACT, draw_logs
 
     new_case("a run has failed, and is being shrunk")
     if str(simulation.play(steps)) != str(broken):
@@ -48,7 +48,7 @@ def explain(simulation: Simulation, steps: list[SimulationStep], broken: Broken,
         text += f"\nA run of {len(simulation.names)} servers was shrunk from {len(steps)} steps to {len(fewer)}."
         if has_seed:
             text += f" {how_to_repeat(simulation.seed)}"
-        wrong = Wrong(text, logs(story.moments, shown.kind, COMPACT), trace=story.trace)
+        wrong = Wrong(text, draw_logs(story.moments, shown.kind, COMPACT), trace=story.trace)
     else:
         wrong = Wrong(f"{shown}\n{_INTERFACE}", trace=story.trace)
     wrong.__cause__ = shown.__cause__ or broken.__cause__  # the reader's exception, for %debug

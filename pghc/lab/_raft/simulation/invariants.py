@@ -18,7 +18,7 @@ COMMITS = "committed entries agree"
 class Invariants(RunRule):
     """Checks the Raft paper's invariants during one run.
 
-    An invariant is left out if the server lacks its attributes: see `unchecked`.
+    An invariant is left out if the server lacks its attributes: see `unchecked_invariants`.
     """
 
     def __init__(self, layout: Layout) -> None:
@@ -88,7 +88,7 @@ class Invariants(RunRule):
             raise _broken(COMMITS, f"{claim}. But {other} has committed {show((theirs,))} there before")
 
 
-def unchecked(layout: Layout) -> dict[str, str]:
+def unchecked_invariants(layout: Layout) -> dict[str, str]:
     """The invariants that cannot be checked, each with the attribute that the server lacks."""
     lacks = {}
     if not layout.has_vote:

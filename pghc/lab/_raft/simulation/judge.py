@@ -53,12 +53,12 @@ class Judge:
         self._highest = 0
         self._highest_before: dict[str, int] = {}
 
-    def asked(self, kind: str, request: str) -> None:
+    def record_request(self, kind: str, request: str) -> None:
         """Record that a client sends a "request" or a "read" for the first time."""
         (self.reads if kind == "read" else self.requests).append(request)
         self._highest_before[request] = self._highest
 
-    def answered(self, message: Mapping[str, Any]) -> None:
+    def check_answer(self, message: Mapping[str, Any]) -> None:
         """Check a server's answer to a client against all earlier answers, and record its number."""
         request, number = message.get("request"), message.get("number")
         if not isinstance(request, str) or request not in self._highest_before or type(number) is not int:
@@ -78,7 +78,7 @@ class Judge:
         self.numbers[request] = number
         self._highest = max(self._highest, number)
 
-    def look(self, name: str, state: ServerState, servers: Mapping[str, Any]) -> None:
+    def check_servers(self, name: str, state: ServerState, servers: Mapping[str, Any]) -> None:
         """Judge all ``servers`` after a call of the server ``name``, which is now in ``state``."""
         if state.role == "leader" and self.leaders.setdefault(state.term, name) != name:
             raise Broken("A term has two leaders", f"{self.leaders[state.term]} and {name} in term {state.term}")

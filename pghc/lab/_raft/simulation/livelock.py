@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pghc.lab._raft.moments import Shown
+from pghc.lab._raft.moments import ShownServer
 from pghc.lab._raft.simulation.recording import ServerCall
 from pghc.lab._raft.simulation.world import CLIENT
 
@@ -16,7 +16,7 @@ _OFTEN, _NAMED = 3, 5
 
 class CallAndState(NamedTuple):
     call: ServerCall
-    server: Shown  # after the call
+    server: ShownServer  # after the call
 
 
 def describe_repeats(step: Sequence[CallAndState]) -> str:

@@ -102,12 +102,12 @@ def shrink(
         broken = play(fewer)
         return broken is not None and broken.kind == kind
 
-    steps = _needed(steps, fails)
+    steps = _drop_needless_steps(steps, fails)
     for index in reversed(range(len(steps))):  # one exchange may replace several single messages
         if index < len(steps) and steps[index].kind == "deliver":
             merged = [*steps[:index], SimulationStep("talk", steps[index].names), *steps[index + 1 :]]
             if fails(merged):
-                steps = min(steps, _needed(merged, fails), key=len)
+                steps = min(steps, _drop_needless_steps(merged, fails), key=len)
     if 2 < len(steps) <= _PAIRS_UP_TO:  # two rivals may each have an election too many
         for fewer in combinations(steps, len(steps) - 2):
             if fails(list(fewer)):
@@ -115,11 +115,13 @@ def shrink(
     return steps
 
 
-def _needed(steps: list[SimulationStep], fails: Callable[[list[SimulationStep]], bool]) -> list[SimulationStep]:
+def _drop_needless_steps(
+    steps: list[SimulationStep], fails: Callable[[list[SimulationStep]], bool]
+) -> list[SimulationStep]:
     """Drop the steps that the failure does not need, first long stretches and then single steps."""
     length = len(steps)
     for width in (32, 16, 8, 4, 2, 1):
         for start in reversed(range(0, len(steps), width)):
             if fails(fewer := steps[:start] + steps[start + width :]):
                 steps = fewer
-    return steps if len(steps) == length else _needed(steps, fails)
+    return steps if len(steps) == length else _drop_needless_steps(steps, fails)

@@ -46,7 +46,7 @@ def random_steps(seed: int, names: str, *, reads: bool) -> list[SimulationStep]:
         return HardState(chance, names).run()
     if share >= 1 - _REMATCHES:
         return _Rematch(chance, names, reads=reads).run()
-    return _Generator(seed, names, reads=reads).run()
+    return _EpisodeGenerator(seed, names, reads=reads).run()
 
 
 class _Duel:
@@ -158,7 +158,7 @@ class _Rematch(_Duel):
             yield SimulationStep("repeat", other + main, -2)
 
 
-class _Generator:
+class _EpisodeGenerator:
     """Generates a run of random episodes, with a mix of faults that depends on the seed."""
 
     def __init__(self, seed: int, names: str, *, reads: bool) -> None:
@@ -216,13 +216,13 @@ class _Generator:
         if followers and self._sometimes("repeat"):
             self._add("repeat", main + chance.choice(followers), -chance.randint(2, 4))
         if self._sometimes("read"):
-            self._read(main, voters)
+            self._add_read(main, voters)
         for deposed in bystanders:
             if deposed in self._mains and self._sometimes("read"):
-                self._read(deposed, [name for name in bystanders if name != deposed] or voters)
+                self._add_read(deposed, [name for name in bystanders if name != deposed] or voters)
             if deposed in self._mains and self._sometimes("request"):
                 self._add("request", deposed)
-        self._faults(main, others, chance.choice([0, 0, 3]))
+        self._add_faults(main, others, chance.choice([0, 0, 3]))
 
     def _wild_episode(self, main: str, others: list[str]) -> None:
         chance = self._chance
@@ -236,9 +236,9 @@ class _Generator:
                 self._add("talk", main + partner)
             elif chance.random() < 0.7:
                 self._round_trip(main, partner)
-        self._faults(main, partners, chance.randrange(12))
+        self._add_faults(main, partners, chance.randrange(12))
 
-    def _faults(self, main: str, partners: list[str], count: int) -> None:
+    def _add_faults(self, main: str, partners: list[str], count: int) -> None:
         chance = self._chance
         for kind in chance.choices(list(self._weights), list(self._weights.values()), k=count):
             partner = chance.choice(partners)
@@ -250,11 +250,11 @@ class _Generator:
             elif kind == "restart":
                 self._add(kind, chance.choice([main, partner, partner]))
             elif kind == "read":
-                self._read(main, partners)
+                self._add_read(main, partners)
             else:
                 self._add(kind, chance.choice([main, main, main, partner]), pick)
 
-    def _read(self, name: str, partners: list[str]) -> None:
+    def _add_read(self, name: str, partners: list[str]) -> None:
         """Add a read. It is in danger while it waits, so old replies, new replies and a request may follow it."""
         self._add("read", name)
         if self._chance.random() < 0.7:

@@ -8,7 +8,7 @@ from typing import Any
 
 from pghc.lab._raft.answers import is_answer
 from pghc.lab._raft.moments import Moment
-from pghc.lab._raft.simulation.damage import Examiner
+from pghc.lab._raft.simulation.damage import DamageFinder
 from pghc.lab._raft.simulation.judge import Broken
 from pghc.lab._raft.simulation.livelock import CallAndState
 from pghc.lab._raft.simulation.playing import Simulation
@@ -37,7 +37,7 @@ class SimulationStory:
         self._simulation = simulation
         self._ends_at_damage = ends_at_damage
         self._hides_positions = layout.compacts and not layout.is_readable
-        self._examiner = Examiner(layout, simulation.names)
+        self._examiner = DamageFinder(layout, simulation.names)
         self._inner: list[Moment] = []  # after the notable calls of the current step
         self._answers: set[str] = set()
 
@@ -65,22 +65,22 @@ class SimulationStory:
         mark = ""
         if damage and self.trace.damage is None:
             self.trace.damage = (len(calls) - 1, damage.detail)
-            mark = _marked(damage.detail)
-        news = [answer for answer in _answers(call.server, call.sent) if answer not in self._answers]
+            mark = _damage_caption(damage.detail)
+        news = [answer for answer in _describe_answers(call.server, call.sent) if answer not in self._answers]
         self._answers.update(news)
         if new.role == "leader" and old.role != "leader":
             news.insert(0, f"{new.name} leads term {new.term}")
         if new.log[: len(old.log)] != old.log and not self._hides_positions:
             news.append(f"{new.name} replaces entries")
         if news or mark:
-            self._inner.append(self._after(call, news)._replace(damage=mark))
+            self._inner.append(self._moment_after(call, news)._replace(damage=mark))
         if damage and self._ends_at_damage:
             raise damage
 
     def _after_step(self, world: World, step: SimulationStep) -> None:
-        sentences = [_action(world, step)]
+        sentences = [_describe_step(world, step)]
         for sender, receiver, message in world.events:
-            sentences += _answers(sender, [(receiver, message)])
+            sentences += _describe_answers(sender, [(receiver, message)])
         arrow = None
         if step.kind in ("deliver", "repeat", "talk") and world.events:
             sender, receiver, _ = world.events[0]
@@ -89,7 +89,7 @@ class SimulationStory:
         number = len(self.trace.titles)
         moment = self._moment(sentences, arrow)._replace(label=str(number))
         if self.trace.damage and self.trace.calls[self.trace.damage[0]].step == number:
-            moment = moment._replace(damage=_marked(self.trace.damage[1]))
+            moment = moment._replace(damage=_damage_caption(self.trace.damage[1]))
         self.moments.append(moment)
 
     def _unfold_last_step(self) -> None:
@@ -97,7 +97,7 @@ class SimulationStory:
         whole = self.moments.pop()
         last_call = self.trace.calls[-1]
         inner = self._inner if str(last_call.step) == whole.label else []
-        ending = self._after(last_call, [])
+        ending = self._moment_after(last_call, [])
         if not inner or inner[-1].label != ending.label:
             inner.append(ending)
         kept = [
@@ -108,7 +108,7 @@ class SimulationStory:
         kept[0] = kept[0]._replace(text=f"{self.trace.titles[-1]}. {kept[0].text}")
         self.moments += kept
 
-    def _after(self, call: ServerCall, news: list[str]) -> Moment:
+    def _moment_after(self, call: ServerCall, news: list[str]) -> Moment:
         """The moment after the latest call."""
         names = self._simulation.names
         message = call.message or {}
@@ -129,16 +129,16 @@ class SimulationStory:
         return Moment(text, list(examiner.servers.values()), committed, arrow, examiner.lost())
 
 
-def _marked(damage: str) -> str:
+def _damage_caption(damage: str) -> str:
     return f"The damage: {damage}"
 
 
-def _answers(server: str, sent: list[tuple[str, dict[str, Any]]]) -> list[str]:
+def _describe_answers(server: str, sent: list[tuple[str, dict[str, Any]]]) -> list[str]:
     to_clients = [message for receiver, message in sent if receiver == CLIENT and is_answer(message)]
     return [f"{server} answers {message.get('request')} with {message.get('number')}" for message in to_clients]
 
 
-def _action(world: World, step: SimulationStep) -> str:
+def _describe_step(world: World, step: SimulationStep) -> str:
     one, other = step.names[0], step.names[-1]
     group = f"{', '.join(step.names[:-1])} and {other}"
     messages = [message for _, receiver, message in world.events if receiver != CLIENT]

@@ -103,7 +103,7 @@ class RunPlayer:
             with stopping_endless(functions):
                 yield
         except Endless as endless:
-            text = f"Your code never ends. It was stopped in {_place(endless, functions)}"
+            text = f"Your code never ends. It was stopped in {_describe_stack(endless, functions)}"
             if self.current is None:
                 raise Wrong(text) from None
             with stopping_endless(functions):
@@ -135,7 +135,7 @@ class RunPlayer:
         return self.sizes[seed % len(self.sizes)]
 
 
-def _place(endless: Endless, functions: Sequence[Callable[..., object]]) -> str:
+def _describe_stack(endless: Endless, functions: Sequence[Callable[..., object]]) -> str:
     """The reader's calls on the stack. The loop may be in any of them."""
     files = {function.__code__.co_filename for function in functions}
     frames = [frame for frame in traceback.extract_tb(endless.__traceback__) if frame.filename in files]

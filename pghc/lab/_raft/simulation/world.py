@@ -158,7 +158,7 @@ class World:
         else:
             lap, index = divmod(len(self.judge.requests), len(_DRINKS))
             request = _DRINKS[index] + (str(lap + 1) if lap else "")
-        self.judge.asked(kind, request)
+        self.judge.record_request(kind, request)
         return request
 
     def send_request(self, name: str, request: str) -> None:
@@ -214,8 +214,8 @@ class World:
             rule.after_call(name, state, has_sent=self._has_sent)
         self._has_sent = False
         while self._answers:
-            self.judge.answered(self._answers.pop(0))
-        self.judge.look(name, state, self.servers)
+            self.judge.check_answer(self._answers.pop(0))
+        self.judge.check_servers(name, state, self.servers)
         self.calls += 1
         if self.calls > self.most_calls:
             raise Broken(NEVER_REST, f"one step has over {CALLS_PER_STEP:,} messages and timeouts")

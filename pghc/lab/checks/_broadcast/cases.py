@@ -154,7 +154,7 @@ class _BroadcastCases:
     def crashed_sender(self, interruption: Interruption) -> None:
         run = self._begin("a sender crashes")
         self._home.interruption = interruption
-        if not self._crashes(run, run.begin_broadcast(self._home, RENT), interruption):
+        if not self._crash_at(run, run.begin_broadcast(self._home, RENT), interruption):
             return
         run.broadcast(self._rival, INTEREST)
         run.deliver(self._home, self._near)
@@ -165,7 +165,7 @@ class _BroadcastCases:
         run = self._begin("a sender is paused, and others overtake it")
         self._home.interruption = interruption
         sender = run.begin_broadcast(self._home, RENT)
-        if self._pauses(run, sender, interruption):
+        if self._pause_at(run, sender, interruption):
             run.broadcast(self._near, INTEREST)
             run.deliver(self._near)
             run.broadcast(self._near, RENT)
@@ -176,14 +176,14 @@ class _BroadcastCases:
     def crashed_deliverer(self, interruption: Interruption) -> None:
         run = self._begin_with_backlog("a deliverer crashes")
         self._home.interruption = interruption
-        self._crashes(run, run.begin_deliver(self._home), interruption)
+        self._crash_at(run, run.begin_deliver(self._home), interruption)
         run.deliver(self._home)
 
     def two_deliverers(self, interruption: Interruption) -> None:
         run = self._begin_with_backlog(f"two deliverers run at once in {self._home.region}")
         self._home.interruption = interruption
         first = run.begin_deliver(self._home, "A")
-        if self._pauses(run, first, interruption):
+        if self._pause_at(run, first, interruption):
             self._overtake(run, first, interruption)
 
     def outdated_deliverers(self) -> None:
@@ -193,7 +193,7 @@ class _BroadcastCases:
             run.broadcast(self._rival, Payment(f"old-{interruption.at}", "+ 1"))
             self._home.interruption = interruption
             first = run.begin_deliver(self._home, "A")
-            if self._pauses(run, first, interruption):
+            if self._pause_at(run, first, interruption):
                 run.broadcast(self._rival, Payment(f"new-{interruption.at}", "* 2"))
                 self._overtake(run, first, interruption)
 
@@ -242,19 +242,19 @@ class _BroadcastCases:
             self._changes_after_backlog = self._home.changes + self._rival.changes
         return self._backlog.branch(description)
 
-    def _crashes(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
+    def _crash_at(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
         """Let the call crash at the interruption. False if it has returned before."""
-        if is_interrupted := self._stops(run, call, interruption):
+        if is_interrupted := self._stop_at(run, call, interruption):
             run.crash(call)
         return is_interrupted
 
-    def _pauses(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
+    def _pause_at(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
         """Pause the call at the interruption. False if it has returned before."""
-        if is_interrupted := self._stops(run, call, interruption):
+        if is_interrupted := self._stop_at(run, call, interruption):
             run.pause(call)
         return is_interrupted
 
-    def _stops(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
+    def _stop_at(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> bool:
         """Wait until the call reaches the interruption. False if it has returned before."""
         self._paused_threads.callback(interruption.resumed.set)
         if run.reaches(call, interruption):

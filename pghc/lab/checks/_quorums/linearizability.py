@@ -28,7 +28,7 @@ HISTORIES = {0: 1, 1: 20, 2: 100, 3: 400, 4: 1000, 5: 1000, 6: 400, 7: 30}
 def linearizability(answer: Checker) -> str:
     """Check that ``answer`` tells the linearizable histories of a register from the others."""
     call_class = _call_class_of(answer)
-    verdicts = [_compare(answer, history, call_class) for history in generated()]
+    verdicts = [_compare(answer, history, call_class) for history in generate_histories()]
     return f"Your checker is right about {len(verdicts):,} histories, of which {sum(verdicts):,} are linearizable."
 
 
@@ -68,7 +68,7 @@ def _wrong(text: str, history: list[Call]) -> Wrong:
     return Wrong("\n".join([*lines, "]"]), histories({"The history of this case": history}))
 
 
-def generated() -> Iterator[list[Call]]:
+def generate_histories() -> Iterator[list[Call]]:
     """Yield the same random histories each time. Short ones come first, so that a counterexample is short."""
     chance = Random(17)  # noqa: S311 (no secret)
     for length, count in HISTORIES.items():

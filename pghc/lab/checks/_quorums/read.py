@@ -36,13 +36,13 @@ def quorum_read(lab: Lab, read: Read) -> str:
                 else RegisterRun(servers, read, schedule, delay=0)
             )
             if failure := run.play():
-                raise _shortest(servers, read, schedule, _wrong(failure, run))
+                raise _shrink_failure(servers, read, schedule, _wrong(failure, run))
     return (
         f"In {SCHEDULES:,} schedules of slow and lost messages, every read returned, and every history is linearizable."
     )
 
 
-def _shortest(servers: RegisterCopies, read: Read, schedule: list[RegisterStep], first: Wrong) -> Wrong:
+def _shrink_failure(servers: RegisterCopies, read: Read, schedule: list[RegisterStep], first: Wrong) -> Wrong:
     """The failure of the schedule without its needless steps. ``first``: for an answer that fails only by chance."""
     place = 0
     while place < len(schedule):

@@ -153,7 +153,7 @@ class RegisterRun:
                 statement = statement.as_string()
             if isinstance(statement, bytes):
                 statement = statement.decode()
-            return self._quorum(read, statement, values)
+            return self._ask_quorum(read, statement, values)
 
         self.sentences.append(f"{read.client} calls your read.")
         start = next(self._clock)
@@ -172,7 +172,7 @@ class RegisterRun:
             raise WrongRead(f"{read.client}'s read returns {value!r}, which no client has written. {advice}")
         self.history.append(Call(read.client, "read", value, start, next(self._clock)))
 
-    def _quorum(self, read: _PendingRead, statement: str, values: Any) -> list[Row | None]:
+    def _ask_quorum(self, read: _PendingRead, statement: str, values: Any) -> list[Row | None]:
         """Send a read's statement to two servers, and return their answers. Other clients may take steps first."""
         if threading.current_thread() is not self._thread and read.returned.wait(self._delay):
             return [None, None]
@@ -183,7 +183,7 @@ class RegisterRun:
             read.servers = self._steps_until_answer() or read.servers
         read.statements += 1
         answers = [self._servers.execute(server, statement, values) for server in read.servers]
-        self.sentences.append(self._told(read, statement, answers))
+        self.sentences.append(self._describe_statement(read, statement, answers))
         return answers
 
     def _steps_until_answer(self) -> tuple[str, str] | None:
@@ -195,7 +195,7 @@ class RegisterRun:
             self._take(step)
         return None
 
-    def _told(self, read: _PendingRead, statement: str, answers: Sequence[Row | None]) -> str:
+    def _describe_statement(self, read: _PendingRead, statement: str, answers: Sequence[Row | None]) -> str:
         one, other = read.servers
         reaches = f"{read.client}'s “{statement.split()[0]}” reaches {one} and {other}"
         if any(answers):

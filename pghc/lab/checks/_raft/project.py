@@ -10,7 +10,7 @@ from pghc.errors import BadInput
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Result, Wrong, checker
 from pghc.lab._raft.simulation.explaining import explain
-from pghc.lab._raft.simulation.invariants import VOTES, Invariants, unchecked
+from pghc.lab._raft.simulation.invariants import VOTES, Invariants, unchecked_invariants
 from pghc.lab._raft.simulation.judge import Broken, RunRule
 from pghc.lab._raft.simulation.layout import layout_of
 from pghc.lab._raft.simulation.playing import Simulation
@@ -75,7 +75,7 @@ def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None
 
 
 def _demand_attributes(layout: Layout, stage: str) -> None:
-    for invariant, attribute in unchecked(layout).items():
+    for invariant, attribute in unchecked_invariants(layout).items():
         if stage != "election" or invariant == VOTES:
             new_case()
             raise Wrong(f"The invariant “{invariant}” cannot be checked. Give your server {attribute}.")

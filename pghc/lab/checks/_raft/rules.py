@@ -10,10 +10,10 @@ from dataclasses import dataclass
 
 from pghc.lab._course.captured_prints import one_case
 from pghc.lab._course.checking import Result, Wrong, _attempt, checker
-from pghc.lab._raft.moments import Moment, Shown, loss
+from pghc.lab._raft.moments import Moment, ShownServer, describe_loss
 from pghc.lab._raft.search import compare
-from pghc.lab._raft.search.rules import Answer, RaftRules, readers, remembering
-from pghc.lab._raft.search.runs import ENTRIES, NAMES, TERMS, Searched, ask_again, newest_leader, search
+from pghc.lab._raft.search.rules import Answer, RaftRules, cache_rules, wrap_readers_rules
+from pghc.lab._raft.search.runs import ENTRIES, NAMES, TERMS, LostEntrySearch, ask_again, newest_leader, search
 
 
 @dataclass(frozen=True, repr=False)
@@ -37,7 +37,7 @@ def raft_search(
 
     def examine(may_vote: Answer | None, receive: Answer | None, committed: Answer | None) -> str:
         nonlocal leaders
-        found = _searched(readers(may_vote, receive, committed))
+        found = _search_for_loss(wrap_readers_rules(may_vote, receive, committed))
         leaders = found.leaders
         if not found:
             raise Wrong(found.text, found.picture)
@@ -50,58 +50,60 @@ def raft_search(
 @checker
 def raft_vote(may_vote: Answer) -> str:
     """Check that ``may_vote`` loses no committed entry, and any two servers can elect a leader."""
-    return _check(readers(may_vote=may_vote), compare.votes, "any two servers can elect a leader")
+    return _check(wrap_readers_rules(may_vote=may_vote), compare.check_votes, "any two servers can elect a leader")
 
 
 @checker
 def raft_receive(receive: Answer) -> str:
     """Check that ``receive`` loses no committed entry, and accepts all entries that fit."""
-    return _check(readers(receive=receive), compare.messages, "a follower accepts exactly the entries that fit")
+    return _check(
+        wrap_readers_rules(receive=receive), compare.check_messages, "a follower accepts exactly the entries that fit"
+    )
 
 
 @checker
 def raft_commit(committed: Answer) -> str:
     """Check that ``committed`` loses no committed entry, and two servers are enough to commit."""
-    return _check(readers(committed=committed), compare.commits, "two servers are enough to commit")
+    return _check(wrap_readers_rules(committed=committed), compare.check_commits, "two servers are enough to commit")
 
 
 def _check(rules: RaftRules, compare_with_raft: Callable[[RaftRules], None], progress: str) -> str:
-    found = _searched(rules)
+    found = _search_for_loss(rules)
     if not found:
         raise Wrong(found.text, found.picture)
     compare_with_raft(rules)
     return f"{found.text} With logs of up to {compare.LONGEST} entries, {progress}."
 
 
-def _searched(rules: RaftRules) -> Found:
+def _search_for_loss(rules: RaftRules) -> Found:
     """Search the short runs under these rules, and draw the shortest one that loses a committed entry."""
-    searched = search(remembering(rules))
+    searched = search(cache_rules(rules))
     if not searched.run:
         covered = f"three servers reach with up to {TERMS} terms and {ENTRIES} entries in a log"
         text = f"No committed entry is lost in the {searched.states:,} states that {covered}"
         return Found(True, f"{text}, where a message and its reply are one step.")
 
-    from pghc.lab._raft.figure import logs
+    from pghc.lab._raft.figure import draw_logs
 
     with one_case():
-        ask_again(searched.run, remembering(rules))
+        ask_again(searched.run, cache_rules(rules))
     last = searched.run[-1]
     row = newest_leader(last.step.servers)
     moments = _moments(searched)
     moments[-1] = moments[-1]._replace(lost=[(row, searched.position)])
     leader = moments[-1].servers[row]
-    heading = loss(last.committed[searched.position - 1], searched.position, leader)
+    heading = describe_loss(last.committed[searched.position - 1], searched.position, leader)
     text = f"A committed entry is lost. The shortest such run has {len(moments)} steps."
-    return Found(False, text, logs(moments, heading), leaders=leader.term)
+    return Found(False, text, draw_logs(moments, heading), leaders=leader.term)
 
 
-def _moments(searched: Searched) -> list[Moment]:
+def _moments(searched: LostEntrySearch) -> list[Moment]:
     moments = []
     earlier: set[object] = set()
     for step, committed, _ in searched.run:
         servers = []
         for name, server in zip(NAMES, step.servers, strict=True):
-            servers.append(Shown(name, "leader" if server.copies else "follower", server.term, server.log))
+            servers.append(ShownServer(name, "leader" if server.copies else "follower", server.term, server.log))
         new = [entry.request for entry in committed if entry not in earlier]
         earlier.update(committed)
         text = f"{step.text}, and commits {' and '.join(new)}" if new else step.text

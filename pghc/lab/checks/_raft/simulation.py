@@ -8,7 +8,7 @@ from functools import partial
 
 from pghc.errors import BadInput
 from pghc.lab._course.checking import Result, _attempt, checker
-from pghc.lab._raft.simulation.invariants import COMMITS, LOGS, TERMS, VOTES, Invariants, unchecked
+from pghc.lab._raft.simulation.invariants import COMMITS, LOGS, TERMS, VOTES, Invariants, unchecked_invariants
 from pghc.lab._raft.simulation.judge import Invariant
 from pghc.lab._raft.simulation.layout import layout_of
 from pghc.lab._raft.simulation.trial import RunPlayer
@@ -55,9 +55,9 @@ def raft_simulation(
         with trial.stopping_endless([server, *mutants], invariant):
             layout = layout_of(server) if strict else WITHOUT_LOG
             rules = [partial(Invariants, layout)] if strict else []
-            sentences = [_tried(trial, trial.demand_no_failure(server, invariant, rules, layout))]
+            sentences = [_describe_runs(trial, trial.demand_no_failure(server, invariant, rules, layout))]
             if strict:
-                sentences.append(_held(layout))
+                sentences.append(_describe_invariants(layout))
             if invariant:
                 sentences.append("Your invariant always held.")
             sentences += [trial.demand_catch(mutant, invariant, is_replay=seed is not None) for mutant in mutants]
@@ -68,7 +68,7 @@ def raft_simulation(
     return _attempt(examine, [server, *mutants], {"invariant": invariant})
 
 
-def _tried(trial: RunPlayer, counts: Counter[str]) -> str:
+def _describe_runs(trial: RunPlayer, counts: Counter[str]) -> str:
     return (
         f"No failure in {trial.extent()}. Tried: {counts['leaders']:,} elected leaders, "
         f"{counts['restart']:,} restarts, {counts['repeat']:,} repeated messages besides lost and late ones, "
@@ -77,8 +77,8 @@ def _tried(trial: RunPlayer, counts: Counter[str]) -> str:
     )
 
 
-def _held(layout: Layout) -> str:
-    lacks = unchecked(layout)
+def _describe_invariants(layout: Layout) -> str:
+    lacks = unchecked_invariants(layout)
     held = [name for name in (TERMS, VOTES, LOGS, COMMITS) if name not in lacks]
     text = f"These invariants held after each call: {', '.join(held)}."
     for name, attribute in lacks.items():

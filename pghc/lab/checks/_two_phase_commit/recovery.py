@@ -32,7 +32,7 @@ def commit_recovery(lab: Lab, recover: Recover) -> str:
         for region in (payer, payee):
             create_accounts(db, region)
         clients = [stack.enter_context(closing(Client(db, region))) for region in (payee, payer, payee)]
-        cases = _Cases(db, recover, *clients)
+        cases = _RecoveryCases(db, recover, *clients)
         for steps in range(1, STEPS):  # first, because no lagging server takes part in these runs
             cases.slow_coordinator(steps)
         for amount in (COVERED, TOO_MUCH):
@@ -50,7 +50,7 @@ def commit_recovery(lab: Lab, recover: Recover) -> str:
     return f"In {cases.count} runs with a dead or slow coordinator, no lock stayed, and no money appeared or vanished."
 
 
-class _Cases:
+class _RecoveryCases:
     """The cases of the recovery check.
 
     Each public method plays one run, and raises `Wrong`. ``rival`` is a second client in the payee's region.
@@ -92,7 +92,7 @@ class _Cases:
         """The coordinator decides during a pause of the recovery. After a lost message, it decides only later."""
         self._begin("your recovery is interrupted")
         transfer = self._transfer(COVERED, steps, "stalls")
-        running = self._trial.interrupt(self._payee, interruption, self._work(self._payee))
+        running = self._trial.interrupt(self._payee, interruption, self._prepare_recovery(self._payee))
         if interruption.call and not interruption.lose:  # it does not tell the participants yet
             self._continue(transfer, DECIDED - steps)
         self._trial.resume(self._payee, running)
@@ -103,7 +103,7 @@ class _Cases:
     def overtaken_by_a_recovery(self, steps: int, interruption: Interruption) -> None:
         self._begin("two recoveries run at once")
         self._transfer(COVERED, steps, "dies")
-        running = self._trial.interrupt(self._payee, interruption, self._work(self._payee))
+        running = self._trial.interrupt(self._payee, interruption, self._prepare_recovery(self._payee))
         self._recover(self._rival)
         self._trial.resume(self._payee, running)
         self._after_recovery(self._payee)
@@ -127,13 +127,13 @@ class _Cases:
             self._trial.note("The coordinator was only slow, and continues.")
             transfer.run(steps)
 
-    def _work(self, client: Client) -> Callable[[], object]:
+    def _prepare_recovery(self, client: Client) -> Callable[[], object]:
         """Note that a recovery begins, and return the function that runs it."""
         self._trial.note(f"Your recovery begins for {client.region}.")
         return partial(self._function, client.connection, client.zk)
 
     def _recover(self, client: Client) -> None:
-        self._trial.call(self._work(client))
+        self._trial.call(self._prepare_recovery(client))
         self._after_recovery(client)
 
     def _after_recovery(self, client: Client) -> None:

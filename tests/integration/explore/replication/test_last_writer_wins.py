@@ -18,7 +18,7 @@ from pghc.explore._model.schedule import in_turn
 from pghc.explore._postgres import row_sql, template
 from pghc.explore._postgres.row_sql import Sql
 from pghc.explore._replication import last_writer_wins
-from pghc.explore._replication.conflict_resolution import Arriving, ArrivingTransaction, Fails
+from pghc.explore._replication.conflict_resolution import Arriving, ArrivingTransaction, ProductRefused
 from pghc.explore._replication.regions import ReplicatedRegions, connected, new_sites
 from tests.helpers.waiting import until
 
@@ -246,7 +246,7 @@ def a_delete_of_a_missing_row_fails(monkeypatch):
 
     def delete(arrival, target, write):
         if not arrival._find(target, target.identity, write.old):
-            raise Fails(Refusal("missing row", target.table.name, "missing"))
+            raise ProductRefused(Refusal("missing row", target.table.name, "missing"))
         usual(arrival, target, write)
 
     monkeypatch.setattr(ArrivingTransaction, "_delete", delete)

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pghc.explore._analysis.plan import held_back
+from pghc.explore._analysis.plan import operations_held_back
 from pghc.explore._checker.warnings.behaviour import Behaviour
 from pghc.explore._model.evidence import SearchEvidence
 from pghc.explore._model.schema import Schema
@@ -20,13 +20,16 @@ SURVEY = SimpleNamespace(
 
 
 def test_a_timer_holds_back_only_the_users_of_its_table():
-    assert held_back(Caveat(WarningKind.STRAY_READ, "price"), SURVEY) == {"reprice"}
+    assert operations_held_back(Caveat(WarningKind.STRAY_READ, "price"), SURVEY) == {"reprice"}
 
 
 def test_a_table_that_is_read_at_the_start_holds_back_every_operation():
-    assert held_back(Caveat(WarningKind.STRAY_READ, "price", Sign.READS_AT_START), SURVEY) == {"reprice", "sell"}
+    assert operations_held_back(Caveat(WarningKind.STRAY_READ, "price", Sign.READS_AT_START), SURVEY) == {
+        "reprice",
+        "sell",
+    }
 
 
 @pytest.mark.parametrize("kind", [WarningKind.UNTESTED, WarningKind.CACHE])
 def test_a_warning_with_unknown_tables_holds_back_every_operation(kind):
-    assert held_back(Caveat(kind, "sell"), SURVEY) == {"reprice", "sell"}
+    assert operations_held_back(Caveat(kind, "sell"), SURVEY) == {"reprice", "sell"}

@@ -6,7 +6,7 @@ from uuid import UUID
 import pytest
 
 from pghc.explore._checker.discard_rule import Discarded
-from pghc.explore._checker.normalization import normalized
+from pghc.explore._checker.normalization import normalize_runs
 from pghc.explore._executors import answers
 from pghc.explore._model.evidence import Runs
 from pghc.explore._model.history import Effect, PlayedRun, TransactionTimes
@@ -17,7 +17,7 @@ from tests.helpers.exploring import inserting, played
 
 
 def first_normalized(runs):
-    return normalized(Runs([[run] for run in runs]), "a")[0].serial[0].effects[0]
+    return normalize_runs(Runs([[run] for run in runs]), "a")[0].serial[0].effects[0]
 
 
 def named(*repeats):
@@ -70,7 +70,7 @@ def test_a_token_in_a_commands_output_hides_only_itself(output):
 @pytest.mark.parametrize(("version", "what"), [(4, Discarded.NEW_UUID), (5, Discarded.TOKEN)])
 def test_a_uuid_that_is_a_hash_is_no_exception(version, what):
     passes = [[inserting(serial((0,)), [str(UUID(int=number, version=version))])] for number in (1, 2)]
-    assert [discard.what for discard in normalized(Runs(passes), "a")[1]] == [what]
+    assert [discard.what for discard in normalize_runs(Runs(passes), "a")[1]] == [what]
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_a_time_is_the_present_only_if_the_clock_explains_it_in_all_runs(offsets
         text = datetime.fromtimestamp((began + 1_234) / SECOND + offset, UTC).isoformat(timespec=digits)
         effect = Effect(answer=answers.of_value(text), clock=TransactionTimes(began + 7, began, began + 5_000))
         passes.append([played(serial((0,)), [effect])])
-    assert [discard.what for discard in normalized(Runs(passes), "a")[1]] == [what]
+    assert [discard.what for discard in normalize_runs(Runs(passes), "a")[1]] == [what]
 
 
 def test_a_second_that_changes_within_the_first_run_leaves_no_stable_time():
@@ -105,4 +105,4 @@ def test_a_second_that_changes_within_the_first_run_leaves_no_stable_time():
 
 def test_a_random_uuid_without_dashes_is_a_uuid():
     passes = [[inserting(serial((0,)), [UUID(digit * 32, version=4).hex])] for digit in "12"]
-    assert [discard.what for discard in normalized(Runs(passes), "a")[1]] == [Discarded.NEW_UUID]
+    assert [discard.what for discard in normalize_runs(Runs(passes), "a")[1]] == [Discarded.NEW_UUID]

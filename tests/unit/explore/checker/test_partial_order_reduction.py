@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from pghc.explore._checker.partial_order_reduction import commuting, footprint
-from pghc.explore._executors.contract import completed
+from pghc.explore._executors.contract import complete_from_sql
 from pghc.explore._model import sql_text
 from pghc.explore._model.evidence import PlayedGroup, Runs
 from pghc.explore._model.history import Effect, Loss, ReadSet
@@ -32,7 +32,7 @@ def inserts(key, table=NOTE, says="hello", **more):
 
 def footprint_of(trouble=lambda run: run, **more):
     """The footprint of an insert into the table note."""
-    effects = [completed(inserts(key, **more)) for key in (1, 2)]
+    effects = [complete_from_sql(inserts(key, **more)) for key in (1, 2)]
     alone = [played(schedule, effects) for schedule in SERIAL]
     return footprint(check_of(alone, [trouble(played(TOTAL, effects))]), SCHEMA)
 
@@ -74,8 +74,12 @@ def test_a_transaction_that_chooses_by_chance_is_never_skipped():
     [
         {"reads": ReadSet(is_complete=False)},
         {"sql": frozenset(["truncate seat"])},
-        {"sql": sql_text.reached(["do $$ begin execute 'table ' || 'seat'; end $$"], {})},
-        {"sql": sql_text.reached(["do $$ begin perform 1 / n from seat; exception when others then null; end $$"], {})},
+        {"sql": sql_text.reachable_statements(["do $$ begin execute 'table ' || 'seat'; end $$"], {})},
+        {
+            "sql": sql_text.reachable_statements(
+                ["do $$ begin perform 1 / n from seat; exception when others then null; end $$"], {}
+            )
+        },
     ],
     ids=["incomplete", "truncate", "execute", "exception"],
 )

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghc.explore._checker.refinement import Need, judged
+from pghc.explore._checker.refinement import Need, judge_trial
 from pghc.explore._model.evidence import PlayedGroup, Runs
 from pghc.explore._model.history import Effect
 from pghc.explore._model.rows import TableRow
@@ -21,7 +21,7 @@ def needs(values, *, may_skip=False, replication="postgres", **facts):
     one_pass = [played(serial(order), effects) for order in [(0, 1), (1, 0)]]
     trial = PlayedGroup([Transaction("a"), Transaction("b")], Runs([one_pass]), replication)
     done = []
-    while isinstance(answer := judged(trial, frozenset(), done, may_skip=may_skip), Need):
+    while isinstance(answer := judge_trial(trial, frozenset(), done, may_skip=may_skip), Need):
         assert answer not in done
         done.append(answer)
         trial = replace(trial, runs=Runs([one_pass] * 2, [played(schedule, effects) for schedule in in_turn(2)]))

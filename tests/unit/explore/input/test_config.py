@@ -37,7 +37,7 @@ def test_the_file_may_be_saved_as_windows_saves_it(tmp_path, encoding, name):
 
 def test_the_callers_options_add_names_and_replace_values(tmp_path):
     (tmp_path / "explore.toml").write_text(FILE)
-    options = config.checked({"replication": "all", "operations": {"ping": print}})
+    options = config.parse_settings({"replication": "all", "operations": {"ping": print}})
     given = sources.read([str(tmp_path / "explore.toml"), {"count": "select 1"}], ["ping"], options)
     assert given.settings.replication == ("postgres", "pglogical", "pgactive", "spock")
     assert {each.name: each.is_ordered for each in given.transactions} == {"count": False, "log in": True, "ping": True}

@@ -66,9 +66,9 @@ def test_an_operation_is_read_like_a_transaction():
 @pytest.mark.parametrize("before", ["", "select 1; ", "-- at night\n"])
 def test_the_body_of_a_do_is_read_wherever_a_statement_begins(before):
     text = before + "do $$ <<purge>> begin null; delete from token; end $$"
-    assert query in sql_text.reached([text], {})
+    assert query in sql_text.reachable_statements([text], {})
 
 
 def test_the_do_of_an_upsert_has_no_body():
     text = "insert into note values (1) on conflict (id) do update set who = 'ann; delete from token'"
-    assert query not in sql_text.reached([text], {})
+    assert query not in sql_text.reachable_statements([text], {})

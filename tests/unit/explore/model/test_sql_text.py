@@ -35,7 +35,7 @@ def test_only_a_statement_of_its_own_is_a_write():
     ],
 )
 def test_a_column_decides_unless_it_is_only_assigned_or_returned(statement, decides):
-    assert ("gone" in sql_text.deciding(statement)) == decides
+    assert ("gone" in sql_text.deciding_words(statement)) == decides
 
 
 def test_each_branch_of_a_merge_is_a_write():

@@ -17,7 +17,7 @@ from pghc.explore._search.listener import Listener
 def ending_with(error, monkeypatch):
     """An exploration that meets the error while it starts its server."""
     monkeypatch.setattr(Exploration, "_prepare", Mock(side_effect=error))
-    settings = config.checked({"accept": {"key: note": "Known."}})
+    settings = config.parse_settings({"accept": {"key: note": "Known."}})
     return Exploration(
         sources.read(["create table note (id int)", {"note": "insert into note values (1)"}], (), settings)
     )

@@ -26,6 +26,6 @@ def test_a_clock_that_shows_whole_seconds_looks_the_same_at_any_second(monkeypat
             return Effect(((TableRow(VISIT, (str(now),)), 1),), clock=TransactionTimes(*[now * SECOND + 7] * 3)), state
 
         regions = SimpleNamespace(step=step, catalog=SimpleNamespace(schema=Schema({"visit": VISIT})))
-        return Sampler(regions, [Transaction("visit")], ()).begin()[0].values
+        return Sampler(regions, [Transaction("visit")], ()).sample_first_rows()[0].values
 
     assert values_at(second) == values_at(30)
