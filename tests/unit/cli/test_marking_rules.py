@@ -1,0 +1,159 @@
+"""The rules that a mark depends on, with stand-ins for kernels, containers and nbgrader."""
+
+from subprocess import CompletedProcess
+from unittest.mock import MagicMock
+
+import pytest
+from nbformat.v4 import new_code_cell, new_notebook
+
+from pghc.cli._teaching import attempts, commands, container
+from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked
+from pghc.cli._teaching.course import MARKING
+from pghc.cli._teaching.exchange import copy_submissions
+from pghc.cli._teaching.statements import statements_of
+from pghc.cli._teaching.verdicts import run_checks
+from pghc.errors import BadInput
+
+
+def answer(code):
+    return new_code_cell(code, metadata={"nbgrader": {"solution": True}})
+
+
+def check(name):
+    return new_code_cell(f"check({name})", metadata={"nbgrader": {"grade": True, "grade_id": name}})
+
+
+@pytest.fixture
+def mark(monkeypatch, tmp_path):
+    """Gives for each check how the attempt that counts has ended, and its code. ``endings`` has one per attempt."""
+
+    def mark(students, teachers, endings):
+        kinds = iter(endings)
+
+        def run(_attempts, statements, _check):
+            kind = next(kinds)
+            return CodeEnding(kind, [kind, *(statement.code for statement in statements)])
+
+        monkeypatch.setattr(Attempts, "run", run)
+        return list(run_checks(new_notebook(cells=students), new_notebook(cells=teachers), tmp_path, 300).values())
+
+    return mark
+
+
+def test_feedback_never_comes_from_a_failed_attempt_with_a_model_solution(mark):
+    students = [answer("a = 0"), check("a"), answer("b = a"), check("b")]
+    teachers = [answer("a = 1"), check("a"), answer("b = a + 1"), check("b")]
+    _, second = mark(students, teachers, ["verdict", "verdict", "verdict"])
+    assert second == ["verdict", "a = 0", "b = a"]
+
+
+def test_a_later_exercise_does_not_correct_an_earlier_answer(mark):
+    students = [answer("a = 0"), check("a"), answer("a = 1\nb = 2"), check("b")]
+    teachers = [answer("a = 1"), check("a"), answer("b = 2"), check("b")]
+    shown = mark(students, teachers, ["verdict", "success", "success"])
+    assert [kind for kind, *_ in shown] == ["verdict", "success"]
+
+
+def test_code_of_the_lesson_that_a_student_has_deleted_is_put_back(mark):
+    cells = [new_code_cell("SERVERS = 3"), answer("a = SERVERS"), check("a")]
+    assert mark(cells[1:], cells, ["success"]) == [["success", "SERVERS = 3", "a = SERVERS"]]
+
+
+def test_a_red_check_on_a_cluster_that_also_fails_the_model_solution_gives_no_zero(mark):
+    cells = [new_code_cell("lab = Lab.attach()"), answer("def a(): lab.run()"), check("a")]
+    with pytest.raises(NotMarked, match="the model solution fails a"):
+        mark(cells, cells, ["verdict", "verdict"])
+
+
+def test_a_timeout_in_a_check_without_a_model_solution_gives_no_zero(mark):
+    with pytest.raises(NotMarked, match="election needs more time"):
+        mark([check("election")], [check("election")], ["timeout"])
+
+
+@pytest.mark.parametrize("failure", ["error", "crash"])
+def test_an_answer_is_tried_again_once_the_machine_has_recovered(mark, failure):
+    students, teachers = [answer("a = 2 - 1"), check("a")], [answer("a = 1"), check("a")]
+    assert mark(students, teachers, [failure, "success", "success"]) == [["success", "a = 2 - 1"]]
+
+
+@pytest.fixture
+def lab(monkeypatch):
+    """Stands in for the cluster. No kernel starts either."""
+    monkeypatch.setattr(attempts, "NotebookClient", MagicMock())
+    monkeypatch.setattr(attempts, "Lab", MagicMock())
+    return attempts.Lab.attach()
+
+
+@pytest.mark.usefixtures("lab")
+def test_a_kernel_is_told_that_it_marks_so_that_a_red_check_fails_its_cell(tmp_path):
+    Attempts(tmp_path, 300).run([], "check(a)")
+    environment = attempts.NotebookClient().setup_kernel.call_args.kwargs["env"]
+    told = environment.get("NBGRADER_EXECUTION")
+    assert told == "autograde"
+
+
+def test_the_cluster_is_reset_for_each_check(lab, tmp_path):
+    marking = Attempts(tmp_path, 300)
+    for code in ("first(lab)", "second(lab)"):
+        marking.run(statements_of("lab = Lab.attach()"), code)
+    assert lab.reset.call_count == 2
+
+
+@pytest.mark.usefixtures("lab")
+def test_a_cluster_that_hangs_when_a_kernel_attaches_gives_no_zero(monkeypatch, tmp_path):
+    def execute(_kernel, code, _seconds):
+        return CodeEnding("timeout" if "attach" in code else "success", [])
+
+    monkeypatch.setattr(attempts, "_execute", execute)
+    with pytest.raises(NotMarked, match="attach"):
+        Attempts(tmp_path, 300).run(statements_of("lab = Lab.attach()"), "check(lab)")
+
+
+def test_a_check_that_its_container_has_not_run_gives_no_point(monkeypatch, tmp_path):
+    monkeypatch.setattr(container, "_run_job", lambda *_: container._JobResult(outputs={0: []}))
+    notebook = new_notebook(cells=[check("a"), check("b")])
+    with pytest.raises(NotMarked, match="has not run all checks"):
+        container.run_checks_in("image", notebook, notebook, tmp_path, 300)
+
+
+def test_the_time_of_a_submission_is_that_of_its_folder(tmp_path):
+    time = "2027-01-01 10:00:00.000000 UTC"
+    folder = tmp_path / f"students/ann/pghc/inbound/ann+02+{time}+x"
+    folder.mkdir(parents=True)
+    (folder / "timestamp.txt").write_text("yesterday")
+    assert list(copy_submissions(tmp_path, "02", tmp_path / "copy")) == []
+    assert [file.read_text() for file in (tmp_path / "copy").rglob("timestamp.txt")] == [time]
+
+
+@pytest.fixture
+def autogrades(monkeypatch, tmp_path):
+    """Makes a course with one submission in ``tmp_path``. Gives the arguments of each `nbgrader autograde`."""
+    calls = []
+
+    def nbgrader(_assignment, command, *arguments):
+        if command == "autograde":
+            calls.append(arguments)
+            (tmp_path / "autograded/ann/02").mkdir(parents=True, exist_ok=True)
+        return CompletedProcess(command, 0, "", "")
+
+    for step in ("source", "release", "submitted/ann"):
+        (tmp_path / step / "02").mkdir(parents=True)
+    (tmp_path / "nbgrader_config.py").write_text(MARKING)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr(commands, "_demand_image", lambda: None)
+    monkeypatch.setattr(commands.Assignment, "_nbgrader", nbgrader)
+    return calls
+
+
+def test_a_changed_release_has_its_submissions_marked_again(autogrades, tmp_path):
+    for version in ("old", "old", "new"):
+        (tmp_path / "release/02/checks.py").write_text(version)
+        commands.Assignment(tmp_path, "02", 1).mark()
+    assert ["--force" in arguments for arguments in autogrades] == [False, True]
+
+
+def test_a_course_that_would_run_submissions_outside_containers_is_not_marked(autogrades, tmp_path):
+    (tmp_path / "nbgrader_config.py").write_text('# "pghc.cli._teaching.marking.RunChecks"')
+    with pytest.raises(BadInput, match="outside containers"):
+        commands.Assignment(tmp_path, "02", 1).mark()
+    assert autogrades == []
