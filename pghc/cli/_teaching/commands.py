@@ -92,9 +92,7 @@ class Assignment:
 
     def _export(self) -> None:
         # A missing submission may be one that could not be collected, so it gets no row
-        for warning in _log_messages(
-            "WARNING", self._run_nbgrader_or_raise("export", "--ExportMarked.zero_if_missing=False")
-        ):
+        for warning in _log_messages("WARNING", self._run_nbgrader_or_raise("export", "--ExportMarked.by_record=True")):
             if warning.startswith(f"{self._name}: "):
                 _say(warning)
 

@@ -60,7 +60,9 @@ def _is_lesson(notebook: NotebookNode) -> bool:
 class ExportMarked(CsvExportPlugin):  # type: ignore[misc]  # nbgrader has no types
     """Leaves out each submission that is not marked. nbgrader would export it with 0 points, or with an old mark."""
 
-    zero_if_missing = Bool(True, help="Give 0 points to a student without a collected submission.").tag(config=True)
+    by_record = Bool(help="Trust the record of `make mark`, and give no zero for a missing submission.").tag(
+        config=True
+    )
 
     def export(self, gradebook: Gradebook) -> None:
         super().export(gradebook)
@@ -80,13 +82,13 @@ class ExportMarked(CsvExportPlugin):  # type: ignore[misc]  # nbgrader has no ty
 
     def _is_unmarked(self, student: str, assignment: str, points: float) -> bool:
         course = self.parent.coursedir
+        record = Path(course.root, MARKED, assignment, student)
+        if self.by_record and record.exists():
+            return not record.read_text()
         if Path(course.format_path(course.autograded_directory, student, assignment)).exists():
             return False
-        record = Path(course.root, MARKED, assignment, student)
-        if record.exists():
-            return not record.read_text()
         is_submitted = Path(course.format_path(course.submitted_directory, student, assignment)).exists()
-        return points == 0 and (is_submitted or not self.zero_if_missing)
+        return points == 0 and (is_submitted or self.by_record)
 
 
 def _awaits_teacher(submission: SubmittedAssignment) -> bool:

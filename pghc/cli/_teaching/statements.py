@@ -6,6 +6,8 @@ One cell often has both a function that an answer may call, and an experiment. S
 from __future__ import annotations
 
 import ast
+import builtins
+import re
 import symtable
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
@@ -15,6 +17,8 @@ from IPython.core.inputtransformer2 import TransformerManager
 #: A statement that uses one of these is an experiment, unless the check needs a name that it defines.
 _OF_EXPERIMENTS = frozenset({"lab", "Lab", "checks", "explore", "predict"})
 _DEFINITIONS = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDef)
+#: These magics only run their cell, and would hide its names.
+_WRAPPING_MAGIC = re.compile(r"\A\s*%%(time|capture|prun)\b")
 
 
 @dataclass(frozen=True)
@@ -39,7 +43,7 @@ class CellStatement:
 def statements_of(source: str, cell: int | None = None) -> list[CellStatement]:
     """The statements of a cell. A cell with a syntax error is one statement, which fails when it runs."""
     try:
-        code = TransformerManager().transform_cell(source)
+        code = TransformerManager().transform_cell(_WRAPPING_MAGIC.sub("#", source))
         return [_statement(code, node, cell) for node in ast.parse(code).body]
     except (SyntaxError, ValueError, RecursionError):
         return [CellStatement(source, cell)]
@@ -62,10 +66,22 @@ def needed_for(check: str, statements: Sequence[CellStatement]) -> set[CellState
     return needed
 
 
+def add_missing_helpers(check: str, above: list[CellStatement], below: list[CellStatement]) -> list[CellStatement]:
+    """The statements above the check, and those below it that define a name which the check would otherwise lack."""
+    known = set(vars(builtins))
+    for statement in above:
+        known |= statement.defines
+    needed = needed_for(check, above + below)
+    missing = [each for each in below if each in needed and each.defines - known]
+    if not missing:
+        return list(above)
+    return above + missing + above  # a helper may need the code above it, and that code may need the helper
+
+
 def select_for(check: str, statements: Sequence[CellStatement], lessons_code: Collection[str]) -> list[CellStatement]:
     """The statements to run before the check: all that it needs, and all others that are not experiments.
 
-    The others run because a dependency can be hidden, for example by a magic such as ``%%time``.
+    The others run because a dependency can be hidden, for example by a magic such as ``%run``.
     """
     needed = needed_for(check, statements)
     # The lesson's own experiments also reach the lab through its functions, or through a shell command

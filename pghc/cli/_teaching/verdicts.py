@@ -11,7 +11,7 @@ from pathlib import Path
 from nbformat import NotebookNode
 
 from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked, needs_cluster
-from pghc.cli._teaching.statements import CellStatement, needed_for, select_for, statements_of
+from pghc.cli._teaching.statements import CellStatement, add_missing_helpers, needed_for, select_for, statements_of
 
 #: By the index of a cell in the submission
 Outputs = dict[int, list[NotebookNode]]
@@ -79,9 +79,10 @@ class _Submission:
             if is_check(cell):
                 name = _nbgrader_metadata_of(cell)["grade_id"]
                 below = self._helpers_below(index)
-                ending = self._best_ending(name, cell.source, below + statements, models)
+                completed = add_missing_helpers(cell.source, statements, below)
+                ending = self._best_ending(name, cell.source, completed, models)
                 if ending.kind != "success" and (corrections := self._corrections(name, below)):
-                    corrected = self._best_ending(name, cell.source, below + statements + corrections, models)
+                    corrected = self._best_ending(name, cell.source, completed + corrections, models)
                     if corrected.kind == "success":
                         ending = corrected
                         statements += corrections

@@ -59,6 +59,28 @@ def test_code_of_the_lesson_that_a_student_has_deleted_is_put_back(mark):
     assert mark(cells[1:], cells, ["success"]) == [["success", "SERVERS = 3", "a = SERVERS"]]
 
 
+@pytest.mark.parametrize(
+    ("code", "below"),
+    [
+        ("def a(): return max(0, 1)", "max = 3"),
+        ("from functools import cache\ndef a(): return helper()", "@cache\ndef helper(): return 1"),
+        ("ONE = 1\ndef a(): return ONE", "ONE = 2"),
+    ],
+)
+def test_a_cell_below_the_check_only_supplies_names_that_the_answer_lacks(mark, code, below):
+    students = [answer(code), check("a"), new_code_cell(below)]
+    [[_, *statements]] = mark(students, students[:2], ["success"])
+    exec("\n".join(statements), names := {})  # noqa: S102 (our own code)
+    assert names["a"]() == 1
+
+
+def test_a_timed_answer_is_also_tried_on_the_model_of_an_earlier_wrong_one(mark):
+    students = [answer("a = 0"), check("a"), answer("%%time\nb = a + 1"), check("b")]
+    teachers = [answer("a = 1"), check("a"), answer("b = a + 1"), check("b")]
+    _, second = mark(students, teachers, ["verdict", "verdict", "success"])
+    assert second == ["success", "a = 0", "a = 1", "b = a + 1"]
+
+
 def test_a_red_check_on_a_cluster_that_also_fails_the_model_solution_gives_no_zero(mark):
     cells = [new_code_cell("lab = Lab.attach()"), answer("def a(): lab.run()"), check("a")]
     with pytest.raises(NotMarked, match="the model solution fails a"):
@@ -141,7 +163,7 @@ def autogrades(monkeypatch, tmp_path):
     (tmp_path / "nbgrader_config.py").write_text(MARKING)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(commands, "_demand_image", lambda: None)
-    monkeypatch.setattr(commands.Assignment, "_nbgrader", nbgrader)
+    monkeypatch.setattr(commands.Assignment, "_run_nbgrader", nbgrader)
     return calls
 
 
