@@ -1,0 +1,30 @@
+"""The package follows those rules of CONTRIBUTING.md that no linter knows."""
+
+import ast
+from collections import defaultdict
+
+import pytest
+
+from tests.helpers import ROOT
+
+
+@pytest.fixture(scope="module")
+def statements():
+    """By its kind, each statement of the package with its file and line."""
+    found = defaultdict(dict)
+    for file in ROOT.glob("pghc/**/*.py"):
+        for node in ast.walk(ast.parse(file.read_bytes())):
+            if isinstance(node, ast.stmt):
+                found[type(node)][f"{file.relative_to(ROOT)}:{node.lineno}"] = node
+    return found
+
+
+def test_no_docstring_begins_with_an_argument(statements):
+    for kind in (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef):
+        for place, definition in statements[kind].items():
+            assert not (ast.get_docstring(definition) or "").startswith("``"), place
+
+
+def test_no_loop_has_a_conditional_in_its_head(statements):
+    for place, loop in statements[ast.For].items():
+        assert not any(isinstance(node, ast.IfExp) for node in ast.walk(loop.iter)), place
