@@ -63,6 +63,7 @@ class PghcError(Exception):
 
 
 def _rebuild(kind: type[PghcError], what: str, remedy: str, node: str | None) -> PghcError:
+    """Recreate a pickled error. Pickle cannot pass ``node`` as a keyword argument by itself."""
     return kind(what, remedy, node=node)
 
 
@@ -101,6 +102,7 @@ class Indefinite(PghcError):
 
 
 def _users_frames(error: BaseException) -> list[traceback.FrameSummary]:
+    """The frames of the error's traceback that lie in the user's code."""
     frames = traceback.extract_tb(error.__traceback__)
     return [frame for frame in frames if not any(map(Path(frame.filename).is_relative_to, _OURS))]
 

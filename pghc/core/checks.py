@@ -44,6 +44,8 @@ _FLUSH_AT_COMMIT = """select set_config('synchronous_commit', 'local', true)
 
 
 class _NumberOwner(Protocol):
+    """The primary that took a number from the sequencer, and how long ago it did so."""
+
     @property
     def node_id(self) -> str: ...
     @property
@@ -73,6 +75,7 @@ def check_table(db: psycopg.Connection[object], name: str) -> None:
 
 
 def _refuse_obstacle(obstacle: str | None, name: str) -> None:
+    """Raise `SetupError` with the text of ``obstacle``, if there is one."""
     if obstacle:
         raise SetupError(f"{name} {obstacle}. Nothing was committed.")
 
@@ -136,6 +139,7 @@ def _cut_off(db: psycopg.Connection[object], seconds: float) -> Iterator[None]:
 
 
 def _hang_up(line: socket.socket) -> None:
+    """Shut the socket down, so that a call that is blocked on it returns."""
     with suppress(OSError):  # it is closed already
         line.shutdown(socket.SHUT_RDWR)
 

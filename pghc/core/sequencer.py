@@ -113,9 +113,11 @@ class Sequencer:
         return range(number, number + 1)
 
     def _node(self, number: int) -> str:
+        """The path of this number's ZooKeeper node. ZooKeeper counts from 0, and the chain from 1."""
         return f"{self.path}/n-{number - 1:010d}"
 
     def _ask(self, send: Callable[[], Any], timeout: float) -> Any:
+        """ZooKeeper's reply to a request, which is sent again if the connection breaks."""
         return ask(self.zookeeper, self.path, send, timeout)
 
 

@@ -87,6 +87,7 @@ def _first_difference(db: Connection, other: Connection, end: int) -> Verdict | 
 
 
 def _entry(db: Connection, number: int) -> Row | None:
+    """The chain's row with this number, or None if the database lacks it."""
     row = query(db, "select zk_id, node_id, hash from public.chain where zk_id = %s", number).fetchone()
     return Row(*row) if row else None
 

@@ -143,6 +143,7 @@ def started(
 def _connected(
     scratch: Scratch, catalog: Catalog, replication: str, bench: Workbench | None
 ) -> Iterator[ReplicatedRegions]:
+    """Create the regions' databases, and link them with this kind of replication during the block."""
     suffix = "" if replication == POSTGRES else f" {replication}"
     with (
         new_sites(scratch, catalog, suffix, bench) as sites,
@@ -204,6 +205,7 @@ class Exploration:
 
     @property
     def origin(self) -> ReportOrigin:
+        """The explored files and the start time, for the report."""
         return ReportOrigin(self.given.paths, self.began)
 
     @property
@@ -281,6 +283,7 @@ class Exploration:
 
     @property
     def _sizes(self) -> Sequence[int]:
+        """The numbers of transactions per group: 2, and also 3 if triples are explored."""
         return (2, 3) if self.triples else (2,)
 
     def _count_schedules(self, replication: str) -> int:
@@ -323,6 +326,7 @@ class _Searches:
 
     @property
     def has_checks(self) -> bool:
+        """Whether any search has checked at least one order so far."""
         return any(search.orders for search in self._searches.values())
 
     def run(self, scratch: Scratch, catalog: Catalog, links: ExitStack) -> None:
@@ -346,6 +350,7 @@ class _Searches:
             self.on_further_states(regions)
 
     def on_first_rows(self, regions: ReplicatedRegions) -> None:
+        """Search all groups from the initial rows, under the replication of these regions."""
         ranges = self._exploration.ranges or self._given.settings.ranges
         search = Search(regions, self._groups, self._ignored, self._listener, ranges=ranges)
         self._searches[regions.replication] = search

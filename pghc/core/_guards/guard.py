@@ -127,6 +127,7 @@ class TransactionGuard:
         self._prepare_commit()
 
     def _prepare_commit(self) -> None:
+        """Check that the written rows will replicate, and make the commit wait for the disk."""
         self._tables.check()
         self._outcome.prepare_commit(self.db)
 
@@ -157,11 +158,13 @@ class TransactionGuard:
         self._check_time(entry.zk_id)
 
     def note_no_owner(self, number: int) -> None:
+        """Record for the timeout's message that ZooKeeper lacks this number. Raise if the time is up."""
         path = self._sequencer.path
         self._hints[number] = f"{path} lacks this number: it was deleted, or another node there has used it up"
         self._check_time(number)
 
     def _check_time(self, missing: int) -> None:
+        """Raise `TimeoutError` if no time is left to wait for the entry ``missing``."""
         if self.seconds_left() <= self._limits.margin:
             hint = self._hints.get(missing, "other transactions took too long")
             raise TimeoutError(f"entry {missing} did not arrive in time ({hint})")

@@ -87,6 +87,7 @@ class WaitingLine:
             self.holder.turn.set()
 
     def _choose_next(self) -> Place:
+        """The oldest caller that is not late. The newest if all are late, or if any is late before a long turn."""
         oldest, newest = self._places[0], self._places[-1]
         late_before = time.monotonic() - self._timeout * LATE_SHARE_OF_TIMEOUT
         if oldest.came < late_before and self._next_turn_is_long():

@@ -111,9 +111,11 @@ class Primaries:
         return isinstance(getattr(self.sequencer, "zookeeper", None), KazooClient)
 
     def _known_ids(self, new: Ids) -> Ids:
+        """The primaries' ids in ZooKeeper, after recording those of ``new`` whose node_id has none yet."""
         return known_ids(self.sequencer.zookeeper, self.sequencer.path, self.deadline - time.monotonic(), new)
 
     def _check_id(self, db: Connection, node_id: str, found_id: str | None, ids: Ids) -> None:
+        """Raise `SetupError` if the database's id differs from the one recorded for ``node_id``."""
         if ids.get(node_id) in (None, found_id):
             return
         other = next((name for name in ids if found_id and ids[name] == found_id), "another primary")

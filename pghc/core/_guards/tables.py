@@ -162,6 +162,7 @@ class Tables:
         self._check_others(names)
 
     def _check_here(self, written: ChangedTable) -> None:
+        """Refuse or warn of a write that this primary would not send. Also refuse one to an altered table."""
         table, why_local = written.table, written.why_local
         if why_local and (written.with_chain or self._local is not None):
             remedy = REFRESH if written.with_chain else "Use a published table"
@@ -172,6 +173,7 @@ class Tables:
             raise self._refusal(f"{table} and changed its columns", "Change the schema first, outside the writer")
 
     def _check_others(self, names: set[str]) -> None:
+        """Refuse the commit if another primary's subscription is known to lack one of these tables."""
         lacking = self._answers[self._node_id].lacking
         for other in sorted(lacking):
             if lacking[other].isdisjoint(names):
@@ -202,6 +204,7 @@ class Tables:
         return replies.copy()
 
     def _refusal(self, written: str, remedy: str) -> SetupError:
+        """The error for a block whose rows would not reach the other regions."""
         what = f"{self._node_id}: the block wrote to {written}, so the other regions would not get these rows"
         return SetupError(f"{what}. Nothing was committed. {remedy}.")
 

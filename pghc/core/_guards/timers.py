@@ -18,6 +18,8 @@ HEARTBEAT_SECONDS = 0.5
 
 
 class _SessionDeadline(NamedTuple):
+    """A session that the watchdog disconnects at ``deadline``, and the function to call afterwards."""
+
     session: WriterSession
     deadline: float
     then: Callable[[], None]

@@ -57,6 +57,7 @@ class Turns:
             self._leave(place, place.came)  # the last caller closes the connection
 
     def _refuse_misuse(self) -> None:
+        """Raise `SetupError` if the writer is closed, or was inherited through a fork."""
         node_id = self._writer.node_id
         if os.getpid() != self._process:
             what = f"{node_id}: this process has inherited its writer, and a writer does not survive a fork"
@@ -71,6 +72,7 @@ class Turns:
         return why
 
     def _next_turn_is_long(self) -> bool:
+        """Whether no batch is running, so that the next turn needs ZooKeeper or the other regions."""
         return not self._baton.batch.is_running()
 
     def _replace_baton(self) -> None:
@@ -82,6 +84,7 @@ class Turns:
         self._baton = Baton(self._writer, self._line)
 
     def _baton_of(self, place: Place) -> Baton | None:
+        """The baton if ``place`` holds the turn, or else None."""
         with self._line.lock:
             return self._baton if self._line.holder is place else None
 
@@ -99,6 +102,7 @@ class Turns:
         self._tidy(baton, tidying, max(deadline, time.monotonic() + self._limits.margin))
 
     def _tidy(self, baton: Baton, place: Place, deadline: float) -> None:
+        """Give up the unused numbers, close the baton if the writer is closed, and leave the line."""
         try:
             baton.tidy(deadline)
             if self._is_closed:

@@ -103,6 +103,7 @@ class PrimaryCatalog:
                 self.tables[name] = relation
 
     def problem(self, kind: str, what: str, *repair: str) -> Problem:
+        """A `Problem` on this primary, with the statements that repair it."""
         return Problem(self.node, kind, what, repair)
 
     def used_types(self) -> dict[str, rows.UserType]:
@@ -128,6 +129,7 @@ class PrimaryCatalog:
         return [row_type(**fields) for fields in self.ask(_QUERIES[row_type])]
 
     def ask(self, query: str) -> list[Fields]:
+        """Run one query on this primary, and return its rows."""
         return self.ask_all([query])[0]
 
     def ask_if_allowed(self, query: str) -> list[Fields] | None:
@@ -161,6 +163,7 @@ class PrimaryCatalog:
         return answers
 
     def _find_local(self, local: Collection[str]) -> tuple[set[str], set[str]]:
+        """The relations and sequences that count as local, and the names in ``local`` that match nothing."""
         found, unknown = set(), set(local)
         candidates: list[rows.RelationRow | rows.SequenceRow] = [*self.relations.values(), *self.sequences]
         for candidate in candidates:

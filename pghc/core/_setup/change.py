@@ -185,6 +185,7 @@ def _check_arguments(nodes: list[ChangeTarget], local: Collection[str], lock_tim
 
 
 def _check_primary(node: ChangeTarget) -> None:
+    """Check the table chain, and refuse a subscription to it that is disabled or lacks ``origin = none``."""
     check_table(node.db, node.name)
     for subscription, is_usable in node.run(SUBSCRIPTIONS):
         if not is_usable:
@@ -214,6 +215,7 @@ def _explain_errors(node: ChangeTarget) -> Iterator[None]:
 
 @contextmanager
 def _one_at_a_time(node: ChangeTarget) -> Iterator[None]:
+    """Hold the advisory lock for schema changes on this primary. Raise `SetupError` if the lock is taken."""
     [(is_free,)] = node.run(f"select pg_try_advisory_lock{CHANGE_LOCK}")
     if not is_free:
         what = f"{node.name}: another change_schema() is running, or two node_ids lead to this database"
@@ -302,6 +304,7 @@ def _begin_without_writers(node: ChangeTarget, lock_timeout: float) -> None:
 
 
 def _last_entries(nodes: list[ChangeTarget]) -> dict[str, int]:
+    """The highest number in each primary's chain, or 0 for an empty chain."""
     ends = {}
     for node in nodes:
         with _explain_errors(node):

@@ -75,6 +75,7 @@ def _check_local_names(primaries: list[PrimaryCatalog], local: Collection[str]) 
 
 
 def _check_newer_version(node: str, db: psycopg.Connection[Any]) -> Iterator[Problem]:
+    """Report a version of Postgres that is newer than the check knows."""
     if not db.closed and (version := db.info.server_version // 10_000) > NEWEST_POSTGRES:
         what = f"This is Postgres {version}, and the check knows only {OLDEST_POSTGRES} to {NEWEST_POSTGRES}."
         advice = "Make sure that no publication has EXCEPT or ALL SEQUENCES, before you accept this kind of problem."
@@ -105,6 +106,7 @@ def _read_catalog(
 
 
 def _unchecked_problem(node: str, error: psycopg.Error, timeout: float) -> Problem:
+    """The problem to report when a database error keeps the check of a primary from finishing."""
     advice = f"See whether the primary answers within {timeout:g} s, and check again."
     return Problem(node, "unchecked", f"The check could not finish: {first_line(error)}. {advice}")
 

@@ -41,6 +41,7 @@ class Mismatch(Generic[Row]):
     usual: Row
 
     def problem(self, subject: str, *repair: str, advice: str = "") -> Problem:
+        """A `Problem` which says that ``subject`` is missing here, or differs from the other primary's."""
         verb = "is missing here, but exists on" if self.own is None else "differs from that of"
         return self.primary.problem("difference", f"{subject} {verb} {self.other.node}. {advice}".strip(), *repair)
 
@@ -100,6 +101,7 @@ def _normalize(definition: str) -> str:
 
 
 def _tables_without_chain(primary: PrimaryCatalog) -> dict[str, RelationRow]:
+    """The primary's tables by name, except the table chain itself."""
     return {name: table for name, table in primary.tables.items() if name != CHAIN}
 
 
@@ -183,6 +185,7 @@ def _compare_functions(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]
 
 
 def _words_of(function: Function) -> tuple[str, ...]:
+    """The function's definition as words, so that a comparison ignores the amount of white space."""
     return tuple(str(function.definition).split())
 
 
@@ -257,6 +260,7 @@ def _formula(column: ColumnRow) -> str | None:
 
 
 def _not_null(column: ColumnRow) -> str:
+    """The NOT NULL clause of the column's definition, or an empty string for a nullable column."""
     return " not null" if column.not_null else ""
 
 

@@ -62,6 +62,7 @@ class BodyToken(NamedTuple):
 
 
 def check_functions(primary: PrimaryCatalog) -> Iterator[Problem]:
+    """Report check constraints that can refuse a replicated row, and functions that depend on the search_path."""
     for check in _applied_checks(primary):
         yield from _report_unstable_check(primary, check)
     for function in applied_functions(primary):

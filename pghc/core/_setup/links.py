@@ -196,6 +196,7 @@ def _check_subscription_options(stream: ReplicationStream) -> Iterator[Problem]:
 
 
 def _check_rights(stream: ReplicationStream) -> Iterator[Problem]:
+    """Report missing privileges and row-level security that keep the subscription from writing its tables."""
     target, owner = stream.target, stream.subscription.owner
     for missing in target.missing_rights[stream.name]:
         table, actor = target.tables.get(missing.table), missing.actor
@@ -276,6 +277,7 @@ def _why_no_new_slot(source: PrimaryCatalog, target: PrimaryCatalog) -> str:
 
 
 def _last_entry(primary: PrimaryCatalog) -> int | None:
+    """The highest number in the chain: 0 if the chain is empty or missing, None if the server refuses the query."""
     if CHAIN not in primary.tables:
         return 0
     rows = primary.ask_if_allowed("select coalesce(max(zk_id), 0) as last from public.chain")

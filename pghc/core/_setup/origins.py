@@ -7,6 +7,7 @@ from .report import Problem
 
 
 def check_origins(primary: PrimaryCatalog) -> Iterator[Problem]:
+    """Report each leftover replication origin, with the statements that drop it."""
     for name, pid in primary.left_origins:
         what = (
             f"A change_schema() or only_here() has not removed its replication origin {name}. If a pooled session "

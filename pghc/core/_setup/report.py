@@ -53,6 +53,7 @@ class ReportAfterChange(Report):
 
 
 def listed(names: Iterable[str]) -> str:
+    """The names, separated by commas."""
     return ", ".join(names)
 
 

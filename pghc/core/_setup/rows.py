@@ -37,6 +37,8 @@ class TypeKind(StrEnum):
 
 
 class ServerRow(NamedTuple):
+    """General facts about a primary's server, its database and the connected role."""
+
     process: str  # equal for two databases of one server
     dbname: str
     database: str  # the same, quoted
@@ -62,6 +64,8 @@ class LeftOrigin(NamedTuple):
 
 
 class Setting(NamedTuple):
+    """A configuration parameter of Postgres, with its value and the source of that value."""
+
     name: str
     value: str
     unit: str | None
@@ -71,6 +75,8 @@ class Setting(NamedTuple):
 
 
 class Role(NamedTuple):
+    """A database role, with its own configuration settings."""
+
     name: str
     login: bool
     writer: bool
@@ -148,6 +154,8 @@ class UserType(NamedTuple):
 
 
 class Function(NamedTuple):
+    """A function in a primary's catalog, with its code and the functions that it calls."""
+
     name: str  # with the types of its arguments
     bare_name: str
     bare_schema: str
@@ -271,6 +279,8 @@ class MissingRight(NamedTuple):
 
 
 class WorkerRow(NamedTuple):
+    """The progress, errors and conflicts of one subscription's worker."""
+
     subscription: int  # its oid
     received: int | None  # its position in the source's write-ahead log. None if it does not run
     errors: int

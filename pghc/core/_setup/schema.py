@@ -52,6 +52,7 @@ def without_comments(code: str) -> str:
 
 
 def order_trigger() -> OrderTrigger:
+    """The chain's trigger ``in_order`` from ``schema.sql``: its function's body, and the SQL that recreates both."""
     text = schema_text()
     [(function, body)] = re.findall(r"(?ms)^create (function public\.chain_in_order.*?\$\$(.*?)\$\$)", text)
     [trigger] = re.findall(r"(?m)^create (trigger in_order[^;]*)", text)

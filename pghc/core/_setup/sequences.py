@@ -105,12 +105,14 @@ def _missing_grants(primary: PrimaryCatalog, sequence: SequenceRow) -> list[str]
 
 
 def _read_copies(primary: PrimaryCatalog, sequences: list[SequenceRow]) -> Iterator[SequenceCopy]:
+    """Read the current state of each sequence on this primary."""
     states = primary.ask_all([_state_query(primary, sequence) for sequence in sequences])
     for sequence, [state] in zip(sequences, states, strict=True):
         yield SequenceCopy(primary, sequence, state["next"], state["taken"])
 
 
 def _state_query(primary: PrimaryCatalog, sequence: SequenceRow) -> str:
+    """The query for a sequence's next value, and for whether a key already holds one of its future values."""
     low, high = ("s.next", sequence.maximum) if sequence.step > 0 else (sequence.minimum, "s.next")
     conditions = []
     for key in _key_columns(primary, sequence):

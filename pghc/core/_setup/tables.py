@@ -54,6 +54,7 @@ def _check_order_trigger(primary: PrimaryCatalog) -> Iterator[Problem]:
 
 
 def _words(code: str) -> list[str]:
+    """The words of SQL code, for a comparison that ignores comments and the amount of white space."""
     return without_comments(code).split()
 
 

@@ -67,6 +67,7 @@ def causes_of(
     """
 
     def place(cause: RootCause) -> tuple[int, ...]:
+        """The sort key: open causes first, then those that are not time stamps, then by their findings."""
         return not cause.is_open, cause.is_time_stamp, rank(cause.findings["marked"]), rank(cause.findings["plain"])
 
     return sorted((_cause(group, surveys, operations) for group in _group_by_cause(conflicts)), key=place)
@@ -101,6 +102,7 @@ def _cause_key(conflicts: Sequence[GroupConflict]) -> Hashable:
 
 
 def _cause(conflicts: Sequence[GroupConflict], surveys: Sequence[Survey], operations: Sequence[str]) -> RootCause:
+    """Merge related conflicts into one root cause, with their worst findings and one example run."""
     first = conflicts[0]
     by_outcome: dict[GroupOutcome, list[GroupConflict]] = defaultdict(list)
     for conflict in conflicts:
@@ -155,4 +157,5 @@ def _witnesses(conflicts: Sequence[GroupConflict], delivery: str) -> list[Witnes
 
 
 def _worsen(findings: dict[str, Finding], key: str, finding: Finding) -> None:
+    """Store ``finding`` under ``key``, unless a worse finding is already there."""
     findings[key] = worst([findings.get(key, "safe"), finding])

@@ -26,9 +26,11 @@ class GroupConflict(NamedTuple):
 
     @property
     def topic(self) -> Topic:
+        """The conflict's kind and subject, which identify it across groups."""
         return self.kind, self.subject
 
     def is_part_of(self, outcome: GroupOutcome) -> bool:
+        """Whether the outcome's group includes this conflict's group, under the same replication."""
         mine, theirs = self.outcome.trial, outcome.trial
         return mine.replication == theirs.replication and is_within(mine.names, theirs.names)
 

@@ -62,6 +62,7 @@ def accepting_entry(doubt: Premise, entries: Iterable[AcceptLine]) -> AcceptLine
 
 
 def _doubt(kind: Assumed, name: str, tables: Iterable[str], others: Iterable[str]) -> Premise:
+    """A premise about ``tables`` that pairs the operation ``name`` with each of ``others``."""
     return Premise(kind, tuple(sorted(tables)), tuple((name, other) for other in others))
 
 

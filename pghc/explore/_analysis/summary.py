@@ -89,6 +89,7 @@ class Summary:
 
     @cached_property
     def _groups_and_reasons(self) -> tuple[Groups, list[Premise]]:
+        """The groups of operations that the plan orders, and the doubts that add order beyond the findings."""
         if self.why_incomplete:
             tested = set(self.operations) - self._untested
             return [tested] if tested else [], []
@@ -118,6 +119,7 @@ class Summary:
 
     @cached_property
     def _doubts(self) -> list[Premise]:
+        """The reasons why operations without a finding may still need order. Empty after an incomplete search."""
         if self.why_incomplete:
             return []
         doubted = [warning.subject for warning in self.open_warnings if warning.kind is WarningKind.UNTESTED]
@@ -126,10 +128,12 @@ class Summary:
 
     @cached_property
     def _readers(self) -> set[str]:
+        """The untested operations that have succeeded, and whose SQL only reads, apart from ignored columns."""
         return plain_readers(self.surveys[0])
 
     @cached_property
     def _untested(self) -> set[str]:
+        """The operations that never ran or never did their work, except those that only read."""
         never_ran = set(self.operations).difference(self.surveys[0].usage)
         return never_ran.union(*(outcome.untested for outcome in self.outcomes)) - self._readers
 
@@ -184,4 +188,5 @@ class Summary:
         return [*dict.fromkeys(names), *map(WarningKind.UNTESTED.name_for, outcome.untested)]
 
     def _in_order(self, names: Collection[str]) -> tuple[str, ...]:
+        """The given names, in the order of ``operations``."""
         return tuple(name for name in self.operations if name in names)

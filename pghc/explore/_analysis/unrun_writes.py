@@ -65,6 +65,7 @@ def _destinations(write: WrittenTable, writes: Iterable[WrittenTable], targets: 
 
 
 def _tables_behind(write: WrittenTable, schema: Schema) -> set[str]:
+    """The schema's tables that a write may reach through the name in its statement."""
     return schema.tables_among(write.tables(schema.definitions))
 
 

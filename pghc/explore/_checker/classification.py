@@ -196,10 +196,12 @@ def _missed_rows(verdict: RunVerdict) -> Iterator[RunAnomaly]:
 
 
 def _of_column(kind: AnomalyKind, column: Column, variant: Variant) -> RunAnomaly:
+    """An anomaly that spoils only this column."""
     return RunAnomaly(kind, column, variant, tables=frozenset([column.table]), spoiled=frozenset([column]))
 
 
 def _of_table(kind: AnomalyKind, table: Table, variant: Variant = Variant.PLAIN) -> RunAnomaly:
+    """An anomaly that spoils all columns of this table."""
     return RunAnomaly(kind, table.name, variant, tables=frozenset([table.name]), spoiled=frozenset(table.fields))
 
 

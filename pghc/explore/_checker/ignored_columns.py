@@ -86,6 +86,7 @@ class Mask:
         return with_symbols(value, lambda stamp: Ignored() if self._is_copy(where, stamp) else None)
 
     def _is_copy(self, where: AnswerField, stamp: Stamp) -> bool:
+        """Whether a time or UUID in an answer repeats an ignored value, and not by coincidence."""
         is_coincidence = _is_whole_second(stamp) and where in self._own_clocks
         return _stamp_key(stamp) in self._values and not is_coincidence
 

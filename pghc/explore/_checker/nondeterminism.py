@@ -31,6 +31,7 @@ def noise_in(runs: Iterable[PlayedRun]) -> set[Discard]:
 
 
 def without_noise(noise: Collection[Discard], run: PlayedRun) -> PlayedRun:
+    """The run with `NOISE` in place of the values that its transactions gave the fields in ``noise``."""
     if not noise:
         return run
     sources = {(discard.transaction, discard.field) for discard in noise}
@@ -80,6 +81,7 @@ def _on_the_same_rows(runs: Iterable[PlayedRun]) -> Iterator[tuple[int, list[Eff
 
 
 def _only_in_some(cells: Iterable[set[tuple[Field, Value]]]) -> set[tuple[Field, Value]]:
+    """The cells that occur in at least one of the sets, but not in all."""
     first, *others = cells
     return first.union(*others) - first.intersection(*others)
 

@@ -48,6 +48,8 @@ def normalize_runs(runs: Runs, labels: Sequence[str]) -> tuple[Runs, set[Discard
 
 
 class _Normalizer:
+    """Replaces the values that are new in every run with symbols, and records in ``discards`` what that hides."""
+
     def __init__(self, runs: Runs, labels: Sequence[str]) -> None:
         self._labels = labels
         self._start_values = _start_values(runs)
@@ -60,6 +62,7 @@ class _Normalizer:
                 self.discards.update(Discard(transaction, where, Discarded.OPAQUE_OBJECT) for where in opaque)
 
     def without_stamps(self, runs: Runs) -> Runs:
+        """The runs with symbols in place of their new UUIDs and times."""
         old, new = _by_stability(runs, _stamps)
         old -= one_tick_from(new, old)
         recurring = _in_several(map(_stamps, runs.executed))
@@ -79,6 +82,7 @@ class _Normalizer:
         return runs.mapped(replace_stamps)
 
     def without_tokens(self, runs: Runs) -> Runs:
+        """The runs with symbols in place of long texts that are new in every run, such as random tokens."""
         stable, varying = _by_stability(runs, lambda run: {(cell.field, cell.value) for cell in _cells(run)})
         if not varying:
             return runs
@@ -185,5 +189,6 @@ def _by_stability(runs: Runs, items_of: Callable[[PlayedRun], set[Item]]) -> tup
 
 
 def _in_several(sets: Iterable[set[Item]]) -> set[Item]:
+    """The items that occur in more than one of the sets."""
     counts = Counter(chain.from_iterable(sets))
     return {item for item, count in counts.items() if count > 1}

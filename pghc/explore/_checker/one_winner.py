@@ -57,4 +57,5 @@ def _lost_columns(run: PlayedRun, serial: PlayedRun, contested: Collection[Table
 
 
 def _writes(effect: Effect) -> Counter[Change]:
+    """Count the transaction's added and removed rows by their identity."""
     return Counter((row.identity, sign) for row, sign in effect.changes)

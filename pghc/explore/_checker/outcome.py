@@ -82,6 +82,7 @@ class GroupOutcome:
         return any(one_winner.has_other_counts(run, with_same_end(run, self.check.serial)) for run in runs)
 
     def _witnesses_of(self, position: int) -> list[Witness]:
+        """A witness for each anomaly that the replicated run at ``position`` shows, over all rounds of the check."""
         found: list[Witness] = []
         for check, anomalies in self._rounds:
             verdict = check.verdicts[position]
@@ -107,12 +108,14 @@ class GroupOutcome:
         return [RunAnomaly(AnomalyKind.PAIR, " + ".join(sorted(self.trial.names)))]
 
     def _check_without(self, columns: frozenset[Column]) -> Check:
+        """The check of the same runs with ``columns`` ignored too. The result is cached."""
         if columns not in self._checks:
             self._checks[columns] = Check(self.trial, self.check.ignored | columns)
         return self._checks[columns]
 
 
 def _spoiled_by(anomalies: Iterable[RunAnomaly]) -> frozenset[Column]:
+    """All columns that any of the anomalies spoils."""
     return frozenset[Column]().union(*(anomaly.spoiled for anomaly in anomalies))
 
 

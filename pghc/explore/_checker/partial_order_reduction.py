@@ -98,10 +98,12 @@ def _write_one_row(run: PlayedRun, *, by_product: bool) -> bool:
 
 
 def _tables(effect: Effect) -> set[Table]:
+    """The tables in which the transaction has changed rows."""
     return {row.table for row, _ in effect.changes}
 
 
 def _are_alike(serial: Sequence[PlayedRun]) -> bool:
+    """Whether each transaction has the same changes and result in all serial runs, and makes no random choice."""
     for number in serial[0].effects:
         effects = [run.effects[number] for run in serial]
         outcomes = {(effect.changes, effect.answer, effect.failed) for effect in effects}

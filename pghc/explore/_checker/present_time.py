@@ -120,6 +120,7 @@ class NewTimes:
                 yield _Reading(transaction, where, moment, firsts[moment].source)
 
     def _moments(self, run: PlayedRun) -> Iterator[tuple[int, Field, ParsedTime]]:
+        """Each new time in the run's rows and answers, with its transaction and its field."""
         rows = run.rows()
         for transaction, effect in run.effects.items():
             own = [row.fields() for row, writer in rows.items() if writer == transaction]
@@ -143,6 +144,7 @@ def is_during(clock: TransactionTimes, moment: ParsedTime, tick: int) -> bool:
 
 
 def _minutes(clock: TransactionTimes, moment: ParsedTime) -> int:
+    """The offset of ``moment`` from the transaction's present time, in whole minutes."""
     return (moment.at - clock.now + _TO_MINUTES) // MINUTE
 
 
@@ -169,6 +171,7 @@ def several_write_times(run: PlayedRun) -> bool:
 
 
 def _tells_the_time(value: Value) -> bool:
+    """Whether the value holds a time with seconds, or a UUID of version 7, which contains a time."""
     return shows_seconds(value) or any(isinstance(stamp, Uuid) and stamp.version == 7 for stamp in stamps_in(value))
 
 
@@ -207,5 +210,6 @@ def is_ambiguous(effect: Effect) -> bool:
 
 
 def _moments_of(effect: Effect) -> list[ParsedTime]:
+    """All times in the fields of the transaction's effect."""
     stamps = chain.from_iterable(stamps_in(value) for _, value in effect.fields())
     return [stamp for stamp in stamps if isinstance(stamp, ParsedTime)]

@@ -70,9 +70,11 @@ class Check:
         self.verdicts = list(map(self._verdict, trial.runs.replicated, masked.replicated, runs.replicated))
 
     def finding(self, admits: Admits) -> Finding:
+        """The worst finding among the runs that can occur under this kind of delivery."""
         return worst(verdict.finding for verdict in self.verdicts if verdict.occurs(admits))
 
     def _verdict(self, raw: PlayedRun, masked: PlayedRun, run: PlayedRun) -> RunVerdict:
+        """Judge one replicated run: its proven fault, or else "unknown" if doubts remain, or else "safe"."""
         finding = self._fault(masked, run)
         doubts = [] if finding else list(self._doubts(run))
         finding = finding or ("unknown" if doubts else "safe")

@@ -82,6 +82,7 @@ class Survey:
         return found
 
     def _notes(self) -> Iterator[Note]:
+        """The report's notes on the search itself: a change of date, omitted operations, and sequence ranges."""
         if self.evidence.has_crossed_midnight:
             yield Note("midnight")
         if self.evidence.left_out and any(warning.kind is WarningKind.UNTESTED for warning in self.warnings):
@@ -130,4 +131,5 @@ class Survey:
 
 
 def _drawn_sequences(behaviours: Iterable[Behaviour]) -> tuple[str, ...]:
+    """The sorted names of the sequences from which any transaction has taken a value."""
     return tuple(sorted(set[str]().union(*(behaviour.draws for behaviour in behaviours))))

@@ -116,6 +116,7 @@ class _Pieces:
         self._values.append(value)
 
     def add_words(self, text: str, path: _Path) -> None:
+        """Split the text into words, and add each as a piece. A time or UUID stays whole."""
         for piece in pieces_of(text):
             words = _WORD.findall(piece) if isinstance(piece, str) else [piece.text]
             for word in words:
@@ -209,6 +210,7 @@ class _Pieces:
         self.add(quote, path)
 
     def _separate(self, position: int, path: _Path) -> None:
+        """Add a comma before every item except the first."""
         if position:
             self.add(", ", path)
 

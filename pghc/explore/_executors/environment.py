@@ -67,6 +67,7 @@ def in_our_process(variables: Mapping[str, str]) -> Iterator[None]:
 
 
 def _set(names: set[str], values: Mapping[str, str]) -> None:
+    """Set the named environment variables, unset those that ``values`` lacks, and reload the time zone."""
     for name in names:
         if name in values:
             os.environ[name] = values[name]

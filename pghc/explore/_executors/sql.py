@@ -114,6 +114,7 @@ class SqlExecutor:
         return complete_from_sql(with_hidden_sql(effect, self._catalog.schema))
 
     def can_watch(self, table: str) -> bool:
+        """Always true, because with this executor any table can get a policy between two transactions."""
         return True
 
     def close(self) -> None:
@@ -220,6 +221,7 @@ def _is_an_answer(error: psycopg.Error) -> bool:
 def _refusal(
     catalog: Catalog, transaction: Transaction, error: psycopg.Error, statement: Statement | None = None
 ) -> BadInput:
+    """The error for a transaction that cannot run, with a remedy that fits the message from Postgres."""
     message = error.diag.message_primary or " ".join(str(error).split())
     where = f" ({place(statement.file, statement.line)})" if statement else ""
     what = f"transaction {transaction.name!r}{where} cannot run: {message.removesuffix('.')}"

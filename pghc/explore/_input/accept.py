@@ -99,6 +99,7 @@ def _lists(text: str, item: str) -> bool:
 
 
 def _is_among(name: str, items: Collection[str]) -> bool:
+    """Whether ``items`` contains the name, as it is or in its printable form."""
     return name in items or printable(name) in items
 
 
@@ -125,6 +126,7 @@ def _first_unknown(text: str, known: Collection[str]) -> str:
 
 
 def _refusal(name: str, why: str, wrong: str, choices: Collection[str]) -> BadInput:
+    """The error for an invalid entry of ``[accept]``. It suggests a choice that resembles ``wrong``, if any."""
     remedy = "Copy the name from the report, such as `column: item.stock`, or remove the entry."
     if similar := difflib.get_close_matches(wrong, list(choices), n=1):
         remedy = f"Did you mean {similar[0]!r}? {remedy}"

@@ -159,6 +159,7 @@ def _check_misplaced(path: Path, table: str, entries: object) -> None:
 
 
 def _step(key: str, value: object) -> Operation | None:
+    """Parse an optional setting that holds a command or a function, such as ``serve``."""
     return None if value is None else _operation(f"`{key}`", value)
 
 
@@ -170,6 +171,7 @@ def _operation(what: str, value: object) -> Operation:
 
 
 def _names(key: str, value: object) -> tuple[str, ...]:
+    """Parse an optional setting that holds one name or a list of names."""
     if value is None:
         return ()
     if isinstance(value, str):
@@ -191,6 +193,7 @@ def _replications(value: object) -> tuple[str, ...]:
 
 
 def _table(key: str, value: object, example: str) -> Mapping[str, object]:
+    """Parse an optional setting that holds a TOML table, whose keys must not be blank."""
     if value is None:
         return {}
     if not isinstance(value, Mapping) or not all(isinstance(name, str) and name.strip() for name in value):
@@ -204,6 +207,7 @@ def _operations(value: object) -> dict[str, Operation]:
 
 
 def _reasons(value: object) -> dict[str, str]:
+    """Parse ``[accept]`` into the reason for each name. Refuse an entry without a reason."""
     reasons = {}
     for name, reason in _table("accept", value, '"NAME" = "your reason"').items():
         if not isinstance(reason, str) or not reason.strip():

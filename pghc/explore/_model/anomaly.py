@@ -97,4 +97,5 @@ class RunAnomaly(NamedTuple):
 
     @property
     def topic(self) -> Topic:
+        """The anomaly's kind and subject, which identify it across runs."""
         return self.kind, self.subject

@@ -104,6 +104,7 @@ class PlayedGroup:
 
     @property
     def deliveries(self) -> dict[str, Admits]:
+        """The kinds of delivery for this group, each with a test of whether it admits a schedule."""
         return deliveries([number for number, transaction in enumerate(self.transactions) if transaction.is_ordered])
 
 

@@ -15,6 +15,8 @@ from pghc.explore._model.values import AnswerField, Field, Value
 
 
 class AnswerForm(Enum):
+    """The shape of a transaction's answer: rows, a value or an error."""
+
     ROWS = auto()  # of SQL statements, with one part for each row
     VALUE = auto()  # of a function or a command, with one part of small pieces
     ERROR = auto()  # with one part: its kind and its message

@@ -16,6 +16,8 @@ from typing import Literal, NamedTuple
 
 
 class ProductRules(NamedTuple):
+    """How one last-writer-wins product replicates writes and handles their conflicts."""
+
     #: The unique keys in which an insert looks for a row to replace. The first row that it finds decides.
     insert_searches: Literal["the primary key", "the primary key, then the others", "all keys, oldest first"]
     #: Whether these include partial indexes, even if the new row is outside the index's condition.

@@ -158,4 +158,5 @@ def schedules(homes: tuple[int, ...]) -> Iterator[Schedule]:
 
 
 def _only(transactions: Collection[int], order: Order) -> Order:
+    """The order, restricted to the given transactions."""
     return tuple(transaction for transaction in order if transaction in transactions)

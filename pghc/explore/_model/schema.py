@@ -74,10 +74,12 @@ class Schema:
         return {name for name in self._named_by(words) if name in self.tables}
 
     def _named_by(self, words: Iterable[str]) -> Iterator[str]:
+        """The full names of the sequences and tables whose unqualified name is among ``words``."""
         return chain.from_iterable(self._by_word.get(word, ()) for word in words)
 
     @cached_property
     def _by_word(self) -> dict[str, list[str]]:
+        """The full names of all sequences and tables, indexed by their unqualified name."""
         by_word: dict[str, list[str]] = {}
         for name in chain(self.sequences, self.tables):
             by_word.setdefault(sql_text.bare_name(name), []).append(name)

@@ -308,6 +308,7 @@ def _statements(text: str) -> frozenset[str]:
 
 @lru_cache(maxsize=1024)
 def _terms(statement: str) -> tuple[_SqlTerm, ...]:
+    """The statement's tokens in lower case, without comments, and with a single quote for each string or body."""
     terms: list[_SqlTerm] = []
     for token in tokens(statement):
         if token.kind in (TokenKind.STRING, TokenKind.BODY):
@@ -318,6 +319,7 @@ def _terms(statement: str) -> tuple[_SqlTerm, ...]:
 
 
 def _texts(statement: str) -> tuple[str, ...]:
+    """The statement's words and symbols as plain strings, normalized by `_terms`."""
     return tuple(term.text for term in _terms(statement))
 
 
@@ -327,6 +329,7 @@ def _name_at(texts: tuple[str, ...], position: int) -> str:
 
 
 def _parts_at(texts: tuple[str, ...], position: int) -> list[str]:
+    """The parts of the dotted name that begins at ``position``, such as a schema and a table."""
     parts = []
     while texts[position + 1 : position + 2] == (".",):
         parts.append(texts[position])
@@ -335,6 +338,7 @@ def _parts_at(texts: tuple[str, ...], position: int) -> list[str]:
 
 
 def _in_context(statement: str) -> Iterator[_Word]:
+    """Each word of the statement, with the term before it and the calls and ORDER BYs that enclose it."""
     around: list[str] = []
     before = ""
     for text, is_word in _terms(statement):

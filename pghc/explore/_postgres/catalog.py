@@ -170,6 +170,7 @@ class Relation(NamedTuple):
 
     @property
     def identity(self) -> UniqueKey | None:
+        """The unique key by which replication identifies a row, or None."""
         return next((key for key in self.keys if key.is_identity), None)
 
     def row(self, image: str) -> TableRow:
@@ -232,6 +233,7 @@ class Catalog:
 
 
 def _definitions(admin: BoundedConnection) -> sql_text.Definitions:
+    """Read the SQL behind the names of functions, views and tables, including the tables' triggers."""
     definitions: dict[str, str] = {}
     for name, is_plain_table, sql in admin.execute(_DEFINITIONS):
         key = sql_text.on_write(name) if is_plain_table else name
@@ -242,6 +244,7 @@ def _definitions(admin: BoundedConnection) -> sql_text.Definitions:
 
 
 def _destinations(admin: BoundedConnection) -> dict[tuple[str, str], dict[str, set[str]]]:
+    """Read which tables a write can reach, by its verb and its target's name, and then by schema."""
     destinations: dict[tuple[str, str], dict[str, set[str]]] = {}
     for verb, name, schema, table in admin.execute(_DESTINATIONS):
         destinations.setdefault((verb, name), {}).setdefault(schema, set()).add(table)
@@ -281,6 +284,7 @@ def _relations(admin: BoundedConnection, tables: Sequence[Any]) -> Iterator[Rela
 
 
 def _by_table(admin: BoundedConnection, query: str) -> dict[int, list[list[Any]]]:
+    """Run the query, and group its rows by their first column, which is a table's oid."""
     rows: dict[int, list[list[Any]]] = defaultdict(list)
     for oid, *rest in admin.execute(query.encode()):
         rows[oid].append(rest)

@@ -116,6 +116,7 @@ def enable(relation: Relation, hook: Hook) -> Sql:
 
 
 def _repetition(relation: Relation, write: RowChange) -> Sql:
+    """The statement that repeats another database's insert, update or delete of one row."""
     if write.kind == "insert":
         return insert(relation, write.new)
     if write.kind == "delete":

@@ -116,6 +116,7 @@ def remove(folder: Path) -> None:
 
 @contextmanager
 def _folder(uid: int | None) -> Iterator[Path]:
+    """A temporary folder for the server, owned by ``uid``. It is in /tmp if Postgres cannot use the default place."""
     parent = Path(tempfile.gettempdir()).resolve()
     is_closed = uid is not None and not all(path.stat().st_mode & 0o001 for path in (parent, *parent.parents))
     is_unfit = is_closed or len(bytes(parent)) > LONGEST_TEMPORARY or bool(set(str(parent)) & set(',"'))
@@ -143,6 +144,7 @@ def _initdb(stack: ExitStack, server: ScratchServer, uid: int | None, nss_wrappe
 def _process(
     server: ScratchServer, uid: int | None, program: str, arguments: Sequence[str], variables: Mapping[str, str]
 ) -> Iterator[subprocess.Popen[bytes]]:
+    """Run a Postgres program on the server's data folder, and send it SIGQUIT when the block ends."""
     argv: list[str | Path] = [server.programs / program, "-D", server.folder / "data", *arguments]
     command = processes.Command(argv, server.folder, {"PATH": os.defpath, "LC_ALL": "C", **variables}, uid)
     with processes.appending(server.log) as log:

@@ -104,6 +104,7 @@ class ArrivingTransaction:
         self._check_deferrable_keys(relation, write)
 
     def _searched_keys(self, relation: Relation) -> list[UniqueKey]:
+        """The unique keys in which an arriving insert looks for a conflicting row, in the product's order."""
         keys = [key for key in relation.keys if self._rules.searches_partial_keys or not key.condition]
         if self._rules.insert_searches == "the primary key":
             return [key for key in keys if key.is_identity]

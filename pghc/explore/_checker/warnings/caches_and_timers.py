@@ -16,6 +16,7 @@ from pghc.explore._model.warning import Caveat, Sign, WarningKind
 
 
 def warnings(seen: UnrepeatableWork, ignored: Collection[Column]) -> Iterator[Caveat]:
+    """Warn of several commits per operation, second databases, reads and writes outside operations, and caches."""
     written: set[str] = set()
     for operation, requests in seen.requests.items():
         most: list[set[str]] = []

@@ -16,6 +16,7 @@ from pghc.explore._model.warning import Caveat, Note, OperationWrites, Sign, War
 
 
 def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> list[Caveat]:
+    """Warn of gaps in the runs, such as untested transactions, writes that changed no row, and skipped policies."""
     found: list[Caveat] = []
     for behaviour in behaviours:
         found += _parameter_warnings(behaviour)
@@ -33,6 +34,7 @@ def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> list[
 
 
 def notes(behaviours: Sequence[Behaviour], checks: Sequence[Check]) -> Iterator[Note]:
+    """Note the transactions that always answer with errors, or that were safe while both regions wrote equal values."""
     if refused := [behaviour.name for behaviour in behaviours if all(map(_lists_errors, behaviour.effects))]:
         yield Note("errors", tuple(refused))
     if alike := [check.trial.names[0] for check in checks if _is_safe_with_equal_values(check)]:

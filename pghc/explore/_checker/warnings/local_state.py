@@ -25,6 +25,7 @@ _COUNTER = re.compile(
 
 
 def warnings(behaviours: Sequence[Behaviour], evidence: SearchEvidence) -> Iterator[Caveat]:
+    """Warn of clocks in checks and keys, kept advisory locks, server counters, and sorting by generated numbers."""
     schema = evidence.schema
     for table in sorted(set[str]().union(*(behaviour.writes for behaviour in behaviours))):
         if checks := [
@@ -69,6 +70,7 @@ def _keys_with_a_time(effect: Effect) -> set[TableRow]:
         return STAMP_IN_A_KEY.sub(unless_coarse, value) if isinstance(value, str) and value in new else value
 
     def unless_coarse(match: re.Match[str]) -> str:
+        """The matched text, or an empty string if it shows the present time in milliseconds or coarser units."""
         return "" if any(is_coarse_present(stamp, effect.clock) for stamp in stamps_in(match[0])) else match[0]
 
     keys: set[TableRow] = set()

@@ -236,6 +236,7 @@ class Application:
         return self._loop.run(result) if inspect.iscoroutine(result) else result
 
     def _too_slow(self, what: str, seconds: float) -> BadInput:
+        """The error for a step or operation that has exceeded its timeout."""
         error = self.refusal(f"{what} did not end within {seconds:g} s", "If it needs longer, raise the timeout.")
         return TooSlow(error.what, error.remedy)
 
@@ -251,6 +252,7 @@ def _needs_argument(function: Callable[..., object]) -> bool:
 
 
 def _accepts(port: int) -> bool:
+    """Whether a server accepts connections on this loopback port, over IPv4 or IPv6."""
     for host in (LOOPBACK, "::1"):
         with suppress(OSError), socket.create_connection((host, port), timeout=1):
             return True

@@ -50,4 +50,5 @@ class Curl:
 
 
 def _setting(name: str, file: Path) -> str:
+    """A line for curl's configuration file that sets the option ``name`` to a path."""
     return f"{name} = {json.dumps(str(file), ensure_ascii=False)}\n"

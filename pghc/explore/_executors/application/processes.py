@@ -155,6 +155,7 @@ def _is_reused(pid: int, began: float) -> bool:
 
 
 def _end(folder: Folder, sessions: set[int], earlier: set[int]) -> None:
+    """End the commands' processes and their children, with SIGTERM first and then SIGKILL."""
     members: set[psutil.Process] = set()
     for number in _ROUNDS:
         members = set(filter(is_alive, members)) | _members(folder, sessions, earlier)

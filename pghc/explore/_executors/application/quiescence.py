@@ -80,6 +80,7 @@ class BackgroundWork:
         self._rests: dict[Hashable, _RemainingWork] = {}
 
     def wait(self, beginning: Hashable, measure: Callable[[], Uses]) -> None:
+        """Wait a limited time for the work that this branch did in its first run. Measure a new branch instead."""
         uses = measure()
         branch = (beginning, frozenset(uses.items()))
         if branch not in self._rests:

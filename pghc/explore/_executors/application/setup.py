@@ -62,6 +62,7 @@ def prepare(application: Application, scratch: Scratch, progress: Progress) -> N
 
 
 def _check_tables(application: Application, scratch: Scratch, step: str) -> None:
+    """Raise `BadInput` if the scratch database has no table after ``step``."""
     with scratch.connect(SCHEMA) as admin:
         ((tables,),) = admin.execute(_TABLES)
     if not tables:

@@ -67,6 +67,7 @@ class StatementLog:
         return self._activity(self._log.take())
 
     def peek(self) -> LoggedActivity:
+        """The application's activity since the last `take`, without consuming the log."""
         return self._activity(self._log.messages())
 
     def _activity(self, messages: Iterable[LogMessage]) -> LoggedActivity:
@@ -85,6 +86,7 @@ class StatementLog:
         return activity
 
     def _add_tables(self, node: dict[str, Any], query: str, activity: LoggedActivity) -> None:
+        """Record in ``activity`` the tables that a plan node and its children scan or modify."""
         if name := node.get("Relation Name"):
             (activity.targets if node["Node Type"] == "ModifyTable" else activity.scanned).update(self._tables[name])
             activity.uses.update(self._tables[name])

@@ -121,6 +121,7 @@ class ApplicationExecutor:
         return replace(effect, changes=changes)
 
     def can_watch(self, table: str) -> bool:
+        """Whether the table can get a policy: the application has never held it in a transaction left open."""
         return table not in self._workbench.ever_held
 
 
@@ -217,6 +218,7 @@ class Workbench:
         self._is_new_server = True
 
     def _load(self, start: StartState, *, all_in_order: bool = False) -> None:
+        """Reset the database to ``start``, and record the application's reads and writes between operations."""
         if len(self.sent) % RUNS_PER_VACUUM == 0:
             self._admin.execute("vacuum (truncate off, skip_locked) _explore.log")
         with self._locked():
@@ -261,6 +263,7 @@ class Workbench:
         return uses
 
     def _observe(self, name: str, request: Request, activity: LoggedActivity) -> None:
+        """Record one run of an operation for the later warnings. Keep the output of its first run only."""
         self.observations.requests.setdefault(name, []).append(request)
         self.observations.second_databases |= self._wal.second_databases
         self._is_new_server = False
@@ -269,6 +272,7 @@ class Workbench:
             self.observations.outputs[name] = self.application.outputs() + error
 
     def _with_activity(self, effect: Effect, activity: LoggedActivity) -> Effect:
+        """The effect, completed from the server's log with its reads, target tables, SQL, randomness and locks."""
         reads = ReadSet(self._held | activity.scanned, is_complete=not activity.errors)
         targets = frozenset(activity.targets - self._tables_of_timers)
         effect = replace(effect, reads=reads, targets=targets, sql=frozenset(activity.statements))
