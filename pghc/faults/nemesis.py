@@ -72,6 +72,7 @@ class Nemesis:
 
     @contextmanager
     def _fault(self, event: Event, clients: Clients) -> Iterator[None]:
+        """Inject an event's fault into the clients, or into the cluster for the duration of the block."""
         with ExitStack() as stack:
             match event.kind:
                 case "kill-clients":
@@ -99,6 +100,7 @@ def _must_follow(event: Event, other: Event) -> bool:
     replacing = bool({event.kind, other.kind} & {LOSE, PROMOTE})
 
     def needs(fault: Event) -> set[object]:
+        """The servers, regions or link that a fault occupies."""
         if fault.kind in ("kill", "pause", LOSE, PROMOTE):  # a replacement needs all servers of its region
             return {_PART.sub("", name) if replacing else name for name in fault.targets}
         return {frozenset(fault.targets)}

@@ -21,6 +21,7 @@ class Call(NamedTuple):
 
     @property
     def words(self) -> str:
+        """The call as a phrase, such as "A writes 1"."""
         return f"{self.client} {self.kind}s {self.value!r}"
 
     @property
@@ -33,6 +34,7 @@ def linearization(history: Sequence[Call]) -> list[Call] | None:
     dead_ends: set[tuple[frozenset[int], str]] = set()
 
     def order_of(remaining: frozenset[int], value: object) -> list[Call] | None:
+        """A linearization of the remaining calls when the register holds ``value``, or None if there is none."""
         if not remaining:
             return []
         if (remaining, repr(value)) in dead_ends:

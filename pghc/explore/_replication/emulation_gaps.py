@@ -38,6 +38,7 @@ def reasons(product: Product, seen: ArrivedWrites) -> Iterator[str]:
 
 
 def _of_all_products(product: Product, seen: ArrivedWrites) -> Iterator[str]:
+    """The reasons to doubt the emulation of these writes, from the checks that all products share."""
     title, name, target = product.title, seen.target.table.name, seen.target
     if seen.error and not isinstance(seen.error, _EXPECTED):
         yield f"the emulation of {title} could not write to {name}: {str(seen.error).splitlines()[0]}"
@@ -54,6 +55,7 @@ def _of_all_products(product: Product, seen: ArrivedWrites) -> Iterator[str]:
 
 
 def _is_met(gap: Gap, seen: ArrivedWrites) -> bool:
+    """Whether the arrived writes meet the condition of a known gap in the emulation."""
     match gap:
         case Gap.BEFORE_TRIGGER:
             has_conflict = any(loss.kind == "older" or loss.write == "insert" for loss in seen.losses)

@@ -49,6 +49,8 @@ def linked(
 
 
 class _FailedWrite(NamedTuple):
+    """A replicated write that could not be applied, with its error."""
+
     write: RowChange
     error: ProductRefused | psycopg.Error
 

@@ -70,6 +70,7 @@ class Subscriptions:
         return Delivery() if self._let_in(step) else Delivery(self._refusal(step, effects[step.transaction]))
 
     def drain(self, schedule: Schedule, blocked: Step, under_way: Sequence[Step]) -> None:
+        """Empty all links for the next run: apply the waiting transactions, or skip those on a stopped link."""
         stopped = {(schedule.homes[blocked.transaction], blocked.region)}
         for step in under_way:
             link = (schedule.homes[step.transaction], step.region)
@@ -114,4 +115,5 @@ def _skip_all(database: ScratchDatabase, link: str) -> None:
 
 
 def _name(source: int, target: int) -> str:
+    """The name of the subscription and the replication slot from one region to another."""
     return f"link_{source}_{target}"

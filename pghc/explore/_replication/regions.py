@@ -52,6 +52,7 @@ class Site:
         return self.executors[0 if transaction.operation is None else 1]
 
     def begin(self, start: StartState) -> None:
+        """Load the start state for a new run, after an occasional vacuum."""
         self._runs += 1
         if self._runs % RUNS_PER_VACUUM == 0:
             self.database.vacuum()
@@ -164,12 +165,14 @@ class ReplicatedRegions:
         return larger - self._alone.database.kept_in_order
 
     def keep_in_order(self, tables: set[str], *, is_kept: bool = True) -> None:
+        """Start or stop keeping the rows of these larger tables in order, in every database."""
         for site in (self._alone, *self._regions):
             for executor in site.executors:
                 kept = executor.database.kept_in_order
                 executor.database.kept_in_order = kept | tables if is_kept else kept - tables
 
     def _run(self, site: Site, number: int, transaction: Transaction, like: PlayedRun | None) -> Effect:
+        """Run a transaction at a site. An application's operation only repeats its writes from ``like``, if given."""
         executor, log = site.executor_of(transaction), ServerLog(self._log)
         if like and isinstance(executor, ApplicationExecutor):
             return executor.commit(number, transaction, like.effects[number])

@@ -72,6 +72,7 @@ def setting(key: str, names: Iterable[str]) -> str:
 
 
 def ignore_line(columns: Iterable[Column]) -> str:
+    """The setting that ignores these columns, as the user would write it."""
     return setting("ignore", [str(column).replace('"', "") for column in columns])  # it needs no quotes of SQL
 
 
@@ -144,6 +145,7 @@ def _for_column(anomaly: RunAnomaly, column: Column, replication: str) -> Advice
 
 
 def _for_undone(column: Column, others: Sequence[str], replication: str) -> Advice:
+    """Advice for a column whose update is undone by another update of the same row."""
     rule = "Replication sends whole rows" if replication == POSTGRES else "The later commit wins the whole row"
     update = f"an update of {listed(others)}" if others else "any update"
     why = f"{rule} of {column.table}, so {update} undoes one of {column.name}."

@@ -66,6 +66,8 @@ class Plan(Routing):
 
 
 def plan_of(summary: Summary) -> Plan:
+    """The summary's plan, with its assumptions and reasons in words."""
+
     def to_assumption(premise: Premise) -> Assumption:
         return Assumption(premise.kind.value, premise.subjects, premise.pairs, text_of(premise, None))
 

@@ -100,6 +100,7 @@ def _verdict(summary: Summary) -> str:
 
 
 def _sections(summary: Summary, heading: str) -> str:
+    """The sections Plan, Pairs and Causes as HTML, with ``heading`` as the tag of their titles."""
     page = Page(summary, everything=True)
     causes = [_cause(page, cause, is_first=not index) for index, cause in enumerate(summary.causes)]
     assumed = _lines(map(bullet, sentences(summary, everything=True)))
@@ -113,10 +114,12 @@ def _sections(summary: Summary, heading: str) -> str:
 
 
 def _remarks(page: Page) -> str:
+    """The report's closing paragraphs as HTML: warnings, accepted findings, notes and scope."""
     return "".join(_lines(paragraph.lines) for paragraph in page.remarks())
 
 
 def _cause(page: Page, cause: RootCause, *, is_first: bool) -> str:
+    """A cause as a collapsible HTML block with its figure. Only the first cause starts expanded."""
     first, *others = page.cause_lines(cause)
     state = "" if cause.is_open else " (accepted)" if cause.entry else " (as marked)"
     figure = story.figure_of(cause.example) if cause.example else ""
@@ -162,11 +165,13 @@ def _scrollable_table(rows: Iterable[str]) -> str:
 
 
 def _lines(lines: Iterable[Line]) -> str:
+    """Each line as an HTML paragraph with a hanging indent."""
     style = "white-space: pre-wrap; overflow-wrap: anywhere; margin: 0.3em 0 0.3em 2em; text-indent: -2em"
     return "".join(f'<p style="{style}">{_spans(spans)}</p>' for spans in lines)
 
 
 def _spans(spans: Line) -> str:
+    """One line as inline HTML, with each span formatted for its role."""
     html = ""
     for text, role in spans:
         if role == "bullet":

@@ -46,6 +46,7 @@ def as_json(summary: Summary, *, replays: bool = False) -> Json:
 
 
 def _case(summary: Summary, outcome: GroupResult, replays: bool) -> Json:
+    """The JSON object for one group of transactions, with replay code if requested."""
     case = case_of(outcome)
     found: Json = {
         "transactions": case.transactions,
@@ -67,6 +68,7 @@ def _case(summary: Summary, outcome: GroupResult, replays: bool) -> Json:
 
 
 def _cause(cause: Cause, replays: bool) -> Json:
+    """The JSON object for one cause, with replay code if requested."""
     found: Json = {
         "name": cause.name,
         "operations": cause.operations,
@@ -96,6 +98,7 @@ def _replay_of(story: Story) -> str:
 
 
 def _accept_entries(summary: Summary) -> list[Json]:
+    """Each accepted name with its reason and whether it still occurs (None after an incomplete search)."""
     entries, unused = [], summary.unused_entries
     for entry in summary.entries:
         occurs = None if summary.why_incomplete else entry not in unused

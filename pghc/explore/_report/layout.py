@@ -28,6 +28,7 @@ class Paragraph(NamedTuple):
 
 
 def line(text: str = "", heading: str = "") -> Line:
+    """A report line that consists of an optional heading and plain text."""
     return [TextSpan(heading, "heading"), TextSpan(text)]
 
 

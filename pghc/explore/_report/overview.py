@@ -73,6 +73,7 @@ def overview_rows(summary: Summary) -> list[Line]:
 
 
 def _tables(cause: RootCause) -> list[str]:
+    """The tables under which the overview lists a cause, or a label such as "(sequences)"."""
     if cause.is_time_stamp:
         return [_TIME_STAMPS]
     if cause.kind.subject in ("table", "column"):

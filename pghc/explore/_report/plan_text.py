@@ -82,4 +82,5 @@ def _groups(summary: Summary) -> Iterator[Line]:
 
 
 def _names(names: Iterable[str]) -> str:
+    """The names as printable text, separated by commas."""
     return printable(", ".join(names))

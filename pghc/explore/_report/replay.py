@@ -30,10 +30,12 @@ class Hold(NamedTuple):
 
     @property
     def call(self) -> str:
+        """The Python expression that holds back replication on this link."""
         return f'db.hold("{REGIONS[self.link[0]]}", "{REGIONS[self.link[1]]}")'
 
     @property
     def variable(self) -> str:
+        """The name of this hold's variable in the generated code."""
         return f"held_{self.link[0]}_{self.link[1]}"
 
 
@@ -143,10 +145,12 @@ class Replay:
 
 
 def _refusal(why: str) -> BadInput:
+    """The error for a story that the lab's regions cannot replay."""
     return BadInput(f"the lab's regions cannot replay this story, because {why}", "Follow its steps in the text.")
 
 
 def _statements(db: str, transaction: Transaction, effect: Effect) -> Iterator[str]:
+    """The lines of Python that run a transaction on the connection named ``db`` and print its answers."""
     if transaction.function:
         name = getattr(transaction.function, "__name__", "")
         if not name.isidentifier():

@@ -102,6 +102,7 @@ class _Steps:
         return self._arrival(step)
 
     def _work(self, step: Step) -> str:
+        """Describe a transaction's changes in its home region, and its answer where that matters."""
         effect = self._run.effects[step.transaction]
         parts = [self._changes(step) or self._other_updates(step)]
         if (effect.answer or effect.queries) and (step.transaction in self._answering or not parts[0]):
@@ -109,6 +110,7 @@ class _Steps:
         return "; ".join(filter(None, parts)) or self._describe_no_change(step)
 
     def _answer(self, transaction: int) -> str:
+        """The client's answer as text. A brief story shows how the answer differs from a serial run's."""
         answer = self._run.answers[transaction]
         if not self._briefly:
             return values.answer(answer)
@@ -116,6 +118,7 @@ class _Steps:
         return values.other_answer(answer, others[0] if others else Answer())
 
     def _arrival(self, step: Step) -> str:
+        """Describe a transaction's arrival in another region, with its changes and any lost writes."""
         arrives = f"{self._labels[step.transaction]} arrives in {REGIONS[step.region]}"
         changes = self._changes(step)
         losses = [loss for loss in self._run.losses.get(step, ()) if self._is_shown(loss)]
@@ -131,6 +134,7 @@ class _Steps:
         return f"{arrives}: {'; '.join(filter(None, [changes, *lost]))}"
 
     def _loss(self, loss: Loss) -> str:
+        """Describe how a write is lost: dropped, overwritten, skipped or never sent."""
         table = loss.row.table.name
         if loss.kind == "older":
             return f"its write of {table} is dropped, because {self._rival(loss)} is newer"
@@ -158,6 +162,7 @@ class _Steps:
         return ", which commits first" if is_first and self._replication != POSTGRES else ""
 
     def _changes(self, step: Step) -> str:
+        """Describe how a step changes the rows of the story's tables."""
         before, after = (
             only_tables(self._tables, self._run.before(step)),
             only_tables(self._tables, self._run.states[step]),

@@ -23,6 +23,8 @@ class _TitledRows(NamedTuple):
 
 
 class _OtherAnswer(NamedTuple):
+    """A transaction whose client gets a different answer in a serial run, with that outcome in words."""
+
     transaction: int
     outcome: str
 
@@ -76,6 +78,7 @@ class StoryEnding:
         return self._with_other_answers([self._run, *self._serial])
 
     def _what_misleads(self) -> str:
+        """The sentence that explains why one database would not show the state that the reader sees."""
         shown = self._example.one_database_shows_it
         if shown == "never":
             return "One database never shows that."
@@ -113,6 +116,7 @@ class StoryEnding:
         return outcomes.pop() if len(outcomes) == 1 else ""
 
     def _disagreement(self) -> str:
+        """The sentence that contrasts the final rows of two diverged regions."""
         ours = self._region_views()
         states = [only_tables(self._tables, view.state) for view in ours]
         if states[0] == states[1]:
@@ -121,6 +125,7 @@ class StoryEnding:
         return f"{ours[0].heading} {one}, and {REGIONS[self._wrong[1].region]} with {other}."
 
     def _region_views(self) -> list[_TitledRows]:
+        """The regions' wrong states, each with a heading. Empty if replication stops."""
         if self._finding == "stops":
             return []
         views = []
@@ -133,6 +138,7 @@ class StoryEnding:
         return views
 
     def _serial_views(self) -> list[_TitledRows]:
+        """The states of one database to compare with: final states, or every state on the way for a reader."""
         if self._finding != "reader":
             return [_TitledRows(self._after(run.schedule.orders[0]), run.ends[0], run) for run in self._serial]
         views = []
@@ -165,6 +171,7 @@ class StoryEnding:
         return numbers
 
     def _answers(self, run: PlayedRun, transactions: Sequence[int]) -> list[str]:
+        """For each transaction, its label and its outcome in this run."""
         return [f"{self._labels[number]} {_outcome(run.effects[number])}" for number in transactions]
 
     def _other_answer(self, serial: PlayedRun) -> _OtherAnswer | None:
@@ -180,6 +187,7 @@ class StoryEnding:
         return None
 
     def _after(self, order: Sequence[int]) -> str:
+        """A point in a serial order in words: "after A, then B", or "at first"."""
         return f"after {', then '.join(self._labels[number] for number in order)}" if order else "at first"
 
 
@@ -190,4 +198,5 @@ def _alternatives(texts: Sequence[str], separator: str) -> str:
 
 
 def _outcome(effect: Effect) -> str:
+    """A transaction's result in words: "gets" with its answer, or just "commits"."""
     return f"gets {values.answer(effect.answer)}" if effect.answer or effect.queries else "commits"

@@ -103,6 +103,7 @@ class FindingsTable:
         return any(self._adds_to_its_pairs(name, case) for name, case in unsafe.items())
 
     def _adds_to_its_pairs(self, replication: str, case: GroupResult) -> bool:
+        """Whether a group is unsafe where none of its pairs is, or unknown where all of them are safe."""
         pairs = []
         for pair in combinations(case.trial.names, 2):
             row = self._rows.get((pair, False), {})

@@ -119,6 +119,7 @@ class Page:
         return text
 
     def _some_operations(self, names: Sequence[str]) -> str:
+        """List the operations, or say "all" with the exceptions if those are few."""
         others = [name for name in self._summary.operations if name not in names]
         if not others:
             return f"all {len(names)} operations"
@@ -127,6 +128,7 @@ class Page:
         return printable(", ".join(names))
 
     def _finding(self, cause: RootCause) -> str:
+        """A cause's finding in words, with the affected products if several were explored."""
         if len(self._summary.surveys) == 1:
             return WORDS[cause.findings["marked"]]
         products: dict[str, list[str]] = {}
@@ -139,6 +141,7 @@ class Page:
         return text
 
     def _cases(self) -> Iterator[Paragraph]:
+        """A paragraph with the story, causes and advice for each shown group that is not safe as marked."""
         for outcome in chain.from_iterable(map(self.table.shown_cases, self._summary.by_replication)):
             if outcome.findings["marked"] == "safe":
                 continue
@@ -245,6 +248,7 @@ class Page:
         return " ".join(sentences)
 
     def _next_step(self) -> Iterator[str]:
+        """The hint on how to accept a finding, if any is left to accept."""
         summary = self._summary
         has_doubt = any(reason.kind in ACCEPTABLE for reason in summary.reasons)
         if has_doubt or summary.open_warnings or any(cause.is_open for cause in summary.causes):

@@ -79,11 +79,13 @@ def identify_row(row: TableRow, briefly: bool) -> str:
 
 
 def answer(given: Answer) -> str:
+    """A client's answer as text. An answer in the form of a value is cut to a maximum length."""
     text = _whole_answer(given, briefly=False)
     return shorten(text, LONGEST_ANSWER) if given.form is AnswerForm.VALUE else text
 
 
 def some_fields(fields: Iterable[str | Field]) -> str:
+    """The names of the fields as text, abridged if there are many."""
     return some(map(str, fields), MOST_COLUMNS)
 
 
@@ -116,6 +118,7 @@ def _symbol(symbol: Symbol, where: Field | None) -> str:
 
 
 def _short(piece: str | Stamp) -> str:
+    """Abbreviate a UUID to its ends, and a subsecond timestamp to its time of day. Other text is unchanged."""
     if isinstance(piece, str):
         return piece
     if isinstance(piece, Uuid):
@@ -211,6 +214,7 @@ def _copies(states: Sequence[State], versions: Sequence[TableRow]) -> list[dict[
 
 
 def _times(count: int, text: str) -> str:
+    """Prefix the text with "N times" if the count is above one."""
     return f"{count} times {text}" if count > 1 else text
 
 
@@ -223,6 +227,7 @@ def _describe_update(old: TableRow, new: TableRow, briefly: bool) -> str:
 
 
 def _by_identity(rows: Iterable[TableRow]) -> Mapping[TableRow, list[TableRow]]:
+    """Group the distinct versions of each row under the row's identity, in sorted order."""
     found: dict[TableRow, list[TableRow]] = {}
     for row in sorted(set(rows), key=lambda row: (row.table.name, list(map(text_of, row.values)))):
         found.setdefault(row.identity, []).append(row)
@@ -258,6 +263,7 @@ def _fields_of(row: TableRow, names: Collection[str]) -> list[tuple[Column, Valu
 
 
 def _cells(cells: Sequence[tuple[Field, Value]], briefly: bool) -> str:
+    """The first cells as "name=value" pairs, followed by "..." if there are more."""
     shown = []
     for where, value in cells[:MOST_COLUMNS]:
         name = where.name if isinstance(where, Column) else where.path[-1]
@@ -266,6 +272,7 @@ def _cells(cells: Sequence[tuple[Field, Value]], briefly: bool) -> str:
 
 
 def _value(value: Value, where: Field, briefly: bool) -> str:
+    """A cell's value as short text, quoted unless it is null, a number or a symbol."""
     if value is None:
         return "null"
     text = text_of(value, where, briefly=briefly)

@@ -145,6 +145,7 @@ def note_text(note: Note) -> str:
 
 
 def _items(warning: Caveat) -> str:
+    """A warning's details as one phrase, in the form that suits its kind."""
     if warning.clients:
         return ", but ".join(map(_work, warning.clients))
     match warning.kind:
@@ -162,5 +163,6 @@ def _items(warning: Caveat) -> str:
 
 
 def _work(work: OperationWrites) -> str:
+    """Describe what an operation does for one client, such as "writes orders as client 1"."""
     does = "fails" if work.failed else f"writes {listed(work.tables) or 'nothing'}"
     return f"{does} as client {work.client}"

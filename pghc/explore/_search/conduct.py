@@ -66,7 +66,10 @@ class Sample(NamedTuple):
 
 
 def sample_of(effect: Effect, after: StartState, ignored: Collection[Column], contested: set[TableRow]) -> Sample:
+    """Summarize an effect as its conduct and its values, with coarse times and without ignored columns."""
+
     def coarse(where: Field, value: Value) -> Value:
+        """Replace the times that may come from a clock with their whole days from now."""
         return with_symbols(value, partial(in_days, clock=effect.clock))
 
     changes = net((row.rewritten(coarse), count) for row, count in effect.changes)
@@ -88,6 +91,7 @@ def _writes(effect: Effect) -> Iterator[tuple[str, WriteKind]]:
 
 
 def _values(effect: Effect) -> dict[Place, set[Value]]:
+    """The values that a transaction writes or returns, by column or by field of the answer."""
     values: dict[Place, set[Value]] = defaultdict(set)
     for row in effect.added:
         update = effect.updates.get(row.identity)
@@ -101,6 +105,7 @@ def _values(effect: Effect) -> dict[Place, set[Value]]:
 
 
 def _by_part(values: Mapping[Place, set[Value]]) -> dict[Part, set[Value]]:
+    """Group the values by place and word number, where 0 stands for the whole value."""
     parts: dict[Part, set[Value]] = defaultdict(set)
     for place, found in values.items():
         for value in found:

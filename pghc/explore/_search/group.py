@@ -26,6 +26,8 @@ MORE_PASSES = 6
 
 
 class GroupPlayer:
+    """Plays the serial and replicated runs of one group of transactions until the checker has a verdict."""
+
     def __init__(
         self,
         regions: ReplicatedRegions,
@@ -99,6 +101,7 @@ class GroupPlayer:
         return replace(trial, runs=Runs(passes, replicated))
 
     def _serial_pass(self, ranges: Ranges) -> list[PlayedRun]:
+        """Play the transactions once in each serial order."""
         return [self._play(serial(order), ranges) for order in permutations(range(len(self.unplayed.names)))]
 
     def _pass_in_order(self, tables: set[str], ranges: Ranges) -> list[PlayedRun]:
@@ -124,6 +127,7 @@ class GroupPlayer:
     def _add_runs(
         self, schedules: Sequence[Schedule], ranges: Ranges, runs: list[PlayedRun], played: Callable[[], None]
     ) -> None:
+        """Play each schedule, append its run to ``runs``, and report progress through ``played``."""
         for schedule in schedules:
             runs.append(self._play(schedule, ranges, like=self._replayable_run(schedule, runs)))
             played()

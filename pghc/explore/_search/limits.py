@@ -54,5 +54,6 @@ def limits_beyond(
 
 
 def _tables_with(rows: Iterable[TableRow], least: int) -> set[str]:
+    """The names of the tables that have ``least`` or more of these rows."""
     counts = Counter(row.table.name for row in rows)
     return {table for table, count in counts.items() if count >= least}

@@ -49,6 +49,7 @@ class Sampler:
 
     @property
     def steps(self) -> int:
+        """The number of distinct samples taken so far."""
         return len(self._samples)
 
     def sample_first_rows(self) -> list[Sample]:
@@ -60,6 +61,7 @@ class Sampler:
         return firsts
 
     def sample(self, state: StartState, transaction: Transaction) -> Sample:
+        """How a transaction behaves on a state. The result is cached per state, transaction and client."""
         key = key_of(state), transaction.name, transaction.client
         if key not in self._samples:
             effect, after = self._try_step(state, transaction)
@@ -111,6 +113,7 @@ class Sampler:
         return any(own.writes & usage.reads for usage in self.usage.values() if usage is not own)
 
     def _note_tables(self, name: str, effect: Effect) -> None:
+        """Record which tables a transaction uses, and which of them its own SQL reads."""
         schema, words = self._regions.catalog.schema, sql_text.all_words(effect.sql)
         self.usage[name].add(effect, schema)
         for table, aliases in schema.aliases.items():
@@ -132,4 +135,5 @@ class Sampler:
 
 
 def key_of(state: StartState) -> Hashable:
+    """Identify a state by the transactions and clients that led to it."""
     return tuple((transaction.name, transaction.client) for transaction in state.path)

@@ -70,6 +70,7 @@ class Numbering:
 
 
 def _with_numbers_of(ranges: Ranges, run: PlayedRun) -> dict[Column, TableRow]:
+    """The columns in which a run wrote a number from the beginning of a range, each with an example row."""
     beginnings = {abs(position.value) for position in chain(*ranges.values())}
     found = {}
     for row in chain.from_iterable(effect.added for effect in run.effects.values()):

@@ -318,6 +318,7 @@ class StartStateSearch:
                 self._compare(_StateWalk(start, last, walk.is_one_client), states, walk.walker, [len(states) - 1])
 
     def _add_lead(self, leads: dict[Hashable, Lead], walk: _StateWalk, other: Transaction) -> None:
+        """Record the walk's transaction and ``other`` as a pair to play from the walk's start, unless played before."""
         first, second = sorted([walk.walker, other], key=self._transactions.index)
         if walk.is_one_client and second.name in self._with_client:
             second = replace(second, client=1)
@@ -325,6 +326,7 @@ class StartStateSearch:
             leads[key_of(walk.start), first.name, second.name, second.client] = Lead(walk.start, (first, second))
 
     def _step(self, walk: _StateWalk) -> Sample:
+        """Sample the walk's transaction on its start state, as a new client if the walk changes clients."""
         if walk.is_one_client or walk.walker.name not in self._with_client:
             return self._sampler.sample(walk.start, walk.walker)
         return self._sampler.sample(walk.start, replace(walk.walker, client=_new_client(walk.start)))

@@ -60,4 +60,5 @@ class Series:
         return steady if step < self.last_step else steady - self.noise
 
     def _at(self, step: int) -> Sample:
+        """The sample at a step, or the last sample if the step is beyond the end."""
         return self.sample(min(step, self.last_step))

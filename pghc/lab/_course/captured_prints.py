@@ -55,6 +55,7 @@ class Output(io.TextIOBase):
         return "".join(self._pieces)
 
     def begin_with(self, text: str) -> None:
+        """Replace all captured output with this text."""
         self._pieces = [text]
 
 
@@ -141,6 +142,7 @@ def _displays_as_text(output: Output) -> Iterator[None]:
         return
 
     def hold_back(message: dict[str, Any]) -> dict[str, Any] | None:
+        """Capture a display message as plain text instead of showing it, except in a debugger."""
         if is_debugging():
             return message
         if text := message["content"].get("data", {}).get("text/plain"):

@@ -206,6 +206,7 @@ def _remember_if_red(answers: list[object], result: Result) -> None:
 
 
 def _was_red(answer: object) -> bool:
+    """Whether this answer failed its last check."""
     return id(answer) in _red
 
 

@@ -145,9 +145,12 @@ class Trials:
             raise Wrong(f"{wrong} The trial: {' '.join(self._story)}") from wrong
 
     def _ask(self, client: Client, request: str) -> None:
+        """Get a request's number from the reader's function, then check and record the number."""
         self._finish(client, request, self._start(client, request))
 
     def _start(self, client: Client, request: str) -> Future[object]:
+        """Call the reader's function in a thread, with retries after a lost connection or an expired session."""
+
         def call_with_retries() -> object:
             for _ in range(ATTEMPTS - 1):
                 with suppress(ConnectionLoss, SessionExpiredError):

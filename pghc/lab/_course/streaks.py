@@ -26,6 +26,7 @@ class Streak(Interruption):
         self._deadline = time.monotonic() + STREAK_SECONDS
 
     def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+        """Send a call. While the streak lasts, first hinder each call that changes data."""
         if changes and self._counted < STREAK_LENGTH and time.monotonic() < self._deadline:
             self._counted += 1
             self._hinder(call)

@@ -23,7 +23,8 @@ class PostgresWatcher(Protocol):
 
     _tell_sql: Callable[[str], None]
 
-    def call(self, call: str, send: Callable[[], T]) -> T: ...
+    def call(self, call: str, send: Callable[[], T]) -> T:
+        """Run a statement through ``send`` under the check's control. ``call`` describes the statement."""
 
 
 def connect_watched(watcher: PostgresWatcher, conninfo: Mapping[str, Any]) -> psycopg.Connection[Any]:
@@ -76,6 +77,7 @@ class _WatchedConnection(psycopg.Connection[Any]):
         statement = f'"{shorten(str(query), STATEMENT_CHARACTERS, placeholder=" ...")}"'
 
         def send_and_tell() -> T:
+            """Send the statement, and report it and any Postgres error to the watcher."""
             self.watcher._tell_sql(f"Postgres gets {statement}{'' if parameters is None else f' with {parameters!r}'}.")
             try:
                 return send()

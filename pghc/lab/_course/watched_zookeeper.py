@@ -26,10 +26,13 @@ class ZooKeeperWatcher(Protocol):
     has_ephemeral_nodes: bool
     _tell: Callable[[str], None]
 
-    def call(self, call: str, send: Callable[[], T], *, changes: bool = False) -> T: ...
+    def call(self, call: str, send: Callable[[], T], *, changes: bool = False) -> T:
+        """Make a request through ``send`` under the check's control. ``changes`` marks a write."""
 
 
 class _ThreadState(threading.local):
+    """Tracks per thread whether requests come from kazoo itself and not from the reader's code."""
+
     #: kazoo builds some requests from others. The reader has not made those, and kazoo's own threads must not wait.
     is_in_kazoo = False
 
@@ -38,6 +41,7 @@ _thread = _ThreadState()
 
 
 def _run_in_kazoo(work: Callable[[], T]) -> T:
+    """Run ``work`` with its requests marked as kazoo's own, so that the check ignores them."""
     _thread.is_in_kazoo = True
     try:
         return work()
@@ -131,6 +135,7 @@ class _WatchedTransaction(TransactionRequest):  # type: ignore[misc]  # kazoo ha
 
 
 def _in_words(method: str, answer: Any) -> str:
+    """A phrase for the result of a ZooKeeper request, such as "finds the node"."""
     match method:
         case "get":
             return f"reads {answer[0]!r}"

@@ -44,6 +44,7 @@ def location(name: str, folders: list[str]) -> Path | None:
 
 
 def _holds_installed(folder: Path) -> bool:
+    """Whether a folder holds installed packages or belongs to the standard library."""
     return folder.name in ("site-packages", "dist-packages") or folder.is_relative_to(sysconfig.get_path("stdlib"))
 
 

@@ -24,11 +24,13 @@ class LabFaults(Faults):
             yield
 
     def _server(self, fault: str, repair: str, node: str) -> Iterator[None]:
+        """Keep a server fault in force for the block, record it for other notebooks, and name any affected pod."""
         with recorded(self._backend, f"{fault} {node}"), contextmanager(super()._server)(fault, repair, node):
             pod_notes.show_server_fault(self._backend, fault, node)
             yield
 
     def _links(self, fault: str, source: str, target: str, *delay_ms: float) -> Iterator[None]:
+        """Keep a link fault in force for the block, record it for other notebooks, and name any affected pod."""
         way = f"between {source} and {target}" if ACTIONS[fault].both_ways else f"from {source} to {target}"
         in_force = contextmanager(super()._links)(fault, source, target, *delay_ms)
         with recorded(self._backend, f"{fault} {way}"), in_force:

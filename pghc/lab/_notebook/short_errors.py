@@ -40,6 +40,7 @@ def _is_no_late_reply(record: logging.LogRecord) -> bool:
 
 
 def _show(shell: Any, kind: type[BaseException], error: BaseException, trace: TracebackType, **options: Any) -> None:
+    """Show a cell's exception as one line and its notes if it has a short form, or else with its traceback."""
     if line := _line_for(error):
         shell._showtraceback(kind, error, [f"{kind.__name__}: {line}", *getattr(error, "__notes__", ())])
     else:

@@ -36,6 +36,7 @@ def copy_attributes(server: object) -> dict[str, object]:
 
 
 def _is_device(value: object) -> bool:
+    """Whether a value is a clock, a disk or a callable such as the network, and so not part of the state."""
     return callable(value) or isinstance(value, Clock | MemoryDisk)
 
 

@@ -91,6 +91,7 @@ def _least_needed(moments: Sequence[Moment]) -> int:
     needed = [*marked, len(moments) - 1]
 
     def worth(index: int) -> tuple[int, bool, bool, int]:
+        """Rank a moment by how much the figure needs it. The lowest one is left out."""
         distance = min(abs(index - each) for each in needed)
         before = moments[index - 1].servers if index else ()
         now = moments[index].servers

@@ -94,6 +94,7 @@ class StateReader:
         return self.states[name]
 
     def _interpret(self, name: str, new: _Attributes) -> ServerState:
+        """Convert a server's raw attributes into a `ServerState`, which gives the reason if they are unreadable."""
         layout, old = self._layout, self.states[name]
         role = _role_name(new.role)
         if role is None or not isinstance(new.term, int) or not new.has_alarm:

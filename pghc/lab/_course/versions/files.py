@@ -130,6 +130,7 @@ def _in_folders(folders: set[Path]) -> list[LoadedModule]:
 
 
 def _look_up(name: str) -> LoadedModule | None:
+    """The cached record of a module, or None if the module is not one of the reader's files."""
     known = _loaded.get(name)
     if name not in _loaded or (known and known.module is not sys.modules.get(name)):
         _loaded[name] = _inspect_module(name, is_new=False)
@@ -156,6 +157,7 @@ def _inspect_module(name: str, *, is_new: bool) -> LoadedModule | None:
 
 
 def _note_members(module: ModuleType) -> None:
+    """Record the module and name under which each of its functions, classes and SQL strings is defined."""
     for name, value in list(vars(module).items()):
         is_its_code = callable(value) and getattr(value, "__module__", None) == module.__name__
         is_sql = isinstance(value, str) and " " in value and name != "__doc__"  # Python shares texts of one word

@@ -32,6 +32,7 @@ def parts_of(answer: object) -> list[object]:
 
 
 def _used_by(part: object) -> Iterator[object]:
+    """The objects that a class, function or wrapper refers to directly. Some may be None."""
     if isinstance(part, type):
         yield from part.__bases__
         yield from vars(part).values()

@@ -57,6 +57,7 @@ def main() -> None:
 
 
 def _listen(messages: Iterator[Any], orders: SimpleQueue[tuple[Any, ...]], folder: Path) -> None:
+    """Queue the parent's orders. When the channel closes, remove the data folder and end this process."""
     for order in messages:
         orders.put(order)
     shutil.rmtree(folder, ignore_errors=True)  # the parent was killed, and cannot do it
@@ -64,6 +65,8 @@ def _listen(messages: Iterator[Any], orders: SimpleQueue[tuple[Any, ...]], folde
 
 
 def _serve(job: ServerJob, channel: Channel, orders: SimpleQueue[tuple[Any, ...]]) -> None:
+    """Create the server and run its event loop, which handles alarms, messages and requests for a report."""
+
     def network(receiver: str, message: object) -> None:
         channel.send(("message", receiver, json.dumps(message)))
 

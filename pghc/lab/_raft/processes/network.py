@@ -60,6 +60,7 @@ class Network:
             self._sent.set()
 
     def refresh(self) -> None:
+        """Fetch the current delays and faults of the lab's links."""
         with self._refreshing:
             links = {(link.source, link.target): link for link in self._ask_for_links()}
             with self._delivering:
@@ -73,6 +74,7 @@ class Network:
             self._sent.clear()
 
     def follow_links(self) -> None:
+        """Refresh the state of the links periodically until the network is closed."""
         while not self._closed.wait(REFRESH_SECONDS):
             self.refresh()
 

@@ -70,6 +70,7 @@ class ServerProcess:
         self._life.close()
 
     def _listen(self) -> None:
+        """Handle the child's outgoing messages, reports and errors until its channel closes."""
         for message in self._channel.messages():
             match message:
                 case ("message", receiver, text):

@@ -284,6 +284,7 @@ class Servers:
                 process.raise_error()
 
     def _end(self) -> None:
+        """Close the network and kill all server processes."""
         self._ended = True
         self._network.close()
         while self._processes:

@@ -91,6 +91,8 @@ def describe_arguments(**arguments: object) -> str:
 
 
 def _may_vote(answer: Answer) -> Callable[[Log, Log], bool]:
+    """Wrap the reader's voting rule for the search. The wrapper raises `Wrong` if the result is None."""
+
     def rule(mine: Log, theirs: Log) -> bool:
         result = _ask(answer, mine=mine, theirs=theirs)
         if result is None:
@@ -103,6 +105,8 @@ def _may_vote(answer: Answer) -> Callable[[Log, Log], bool]:
 
 
 def _receive(answer: Answer) -> Callable[[Log, int, int, Log], Log | None]:
+    """Wrap the reader's rule for receiving entries. The wrapper validates and converts the returned log."""
+
     def rule(log: Log, before: int, term_before: int, entries: Log) -> Log | None:
         arguments = {"log": log, "before": before, "term_before": term_before, "entries": entries}
         result = _ask(answer, **arguments)
@@ -118,6 +122,8 @@ def _receive(answer: Answer) -> Callable[[Log, int, int, Log], Log | None]:
 
 
 def _committed(answer: Answer) -> Callable[[Log, int, tuple[int, ...]], int]:
+    """Wrap the reader's commit rule. The wrapper requires an integer from 0 to the length of the log."""
+
     def rule(log: Log, term: int, copies: tuple[int, ...]) -> int:
         result = _ask(answer, log=log, term=term, copies=list(copies))
         if isinstance(result, bool) or not isinstance(result, Integral) or not 0 <= int(result) <= len(log):

@@ -111,6 +111,7 @@ def newest_leader(servers: Servers) -> int:
 
 
 def _steps(servers: Servers, rules: RaftRules) -> Iterator[SearchStep]:
+    """All possible next steps within the search's limits: appends, messages from a leader, and elections."""
     for index, server in enumerate(servers):
         if server.copies and len(server.log) < ENTRIES:
             yield _append(servers, index)

@@ -96,6 +96,7 @@ def _demand_read(world: World, quorum: str) -> None:
 
 
 def _leaders(world: World, quorum: str) -> str:
+    """The members of the quorum that consider themselves leader, as a string of one-letter names."""
     return "".join(name for name in quorum if world.states[name].role == "leader")
 
 

@@ -92,6 +92,7 @@ class DamageFinder:
         return ""
 
     def _check_alarm(self, call: ServerCall, server: Any) -> str:
+        """Describe the damage if a timeout expired and the server left its alarm unchanged, or else return ""."""
         old = self._alarms.get(call.server)
         self._alarms[call.server] = new = getattr(server, "alarm", None)
         is_stuck = call.event == "alarm" and new == old
@@ -142,6 +143,7 @@ class DamageFinder:
         return ""
 
     def _copies(self, position: int, entry: RaftEntry) -> int:
+        """The number of servers that have this entry at this position."""
         return len([each for each in self.servers.values() if not lacks(each.log, position, entry)])
 
     def _has_own_entry_on_quorum(self, leader: ShownServer) -> bool:
@@ -157,6 +159,7 @@ class DamageFinder:
         return ""
 
     def _first_lacking(self, server: ShownServer) -> int:
+        """The first position committed in or before a leader's term that its log lacks, or 0 if there is none."""
         if server.role == "leader" and self._has_positions:
             for position, (entry, term) in self.committed.items():
                 if term <= server.term and lacks(server.log, position, entry):

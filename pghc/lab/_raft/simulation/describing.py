@@ -41,6 +41,7 @@ def row_of(number: int, call: ServerCall) -> TraceRow:
 
 
 def _cause(call: ServerCall) -> str:
+    """Describe the event that triggered a call, such as a message, a restart or a timeout."""
     if call.message is not None:
         return f"from {call.sender}: {_format_message(call.message)}"
     if call.event == "restart":

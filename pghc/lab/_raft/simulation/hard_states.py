@@ -67,6 +67,7 @@ class HardState:
         yield from self._commit_without_outdated()
 
     def _commit_without_outdated(self) -> Iterator[SimulationStep]:
+        """Steps in which the leader commits a few requests that do not reach the outdated server."""
         for _ in range(self._chance.randint(2, 4)):
             yield SimulationStep("request", self._leader)
             yield SimulationStep("alarm", self._leader)  # a leader may send entries only with its heartbeats
@@ -78,4 +79,5 @@ class HardState:
         yield SimulationStep("talk", candidate + "".join(voters))
 
     def _quorum_with_outdated(self, others: list[str]) -> str:
+        """The names of a smallest quorum, made of the outdated server and the first of ``others``."""
         return self._outdated + "".join(others[: self._quorum - 1])

@@ -69,5 +69,6 @@ def _find_log(world: World, candidates: list[Layout]) -> Layout:
 
 
 def _states(world: World, layout: Layout) -> list[ServerState]:
+    """The state of each server, read on the assumption that its log has this layout."""
     reader = StateReader(layout, world.names, is_request)
     return [reader.read(name, server) for name, server in world.servers.items()]

@@ -61,5 +61,6 @@ def _in_words(call: ServerCall) -> str:
 
 
 def _arrival(call: ServerCall) -> str:
+    """Name the message that a call received, by its sender and its kind."""
     sender = "a client" if call.sender == CLIENT else call.sender
     return f"{sender}'s “{(call.message or {}).get('kind')}”"

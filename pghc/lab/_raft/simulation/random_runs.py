@@ -89,6 +89,7 @@ class _Duel:
         yield from self._round_trips(main, voters)
 
     def _work(self, main: str, followers: list[str]) -> Iterator[SimulationStep]:
+        """Steps in which ``main`` gets client requests and has a few rounds to replicate them to its followers."""
         for _ in range(self._chance.choice([0, 1, 1, 5])):
             yield SimulationStep("request", main)
         yield SimulationStep("retry", main)
@@ -225,6 +226,7 @@ class _EpisodeGenerator:
         self._add_faults(main, others, chance.choice([0, 0, 3]))
 
     def _wild_episode(self, main: str, others: list[str]) -> None:
+        """Add a loosely ordered episode: a likely timeout of ``main``, some exchanges, then random steps and faults."""
         chance = self._chance
         partners = others[: chance.choice([1, self._quorum - 1])]
         if chance.random() < 0.8:
@@ -267,6 +269,7 @@ class _EpisodeGenerator:
             self._add("repeat", partner + name, -1)
 
     def _sometimes(self, kind: str) -> bool:
+        """Decide at random whether to add a step of this kind, with a probability of its weight divided by five."""
         return self._chance.randrange(5) < self._weights.get(kind, 0)
 
     def _round_trip(self, sender: str, receiver: str) -> None:

@@ -71,6 +71,7 @@ class RecordingWorld(World):
             super().restart(name)
 
     def ring(self, name: str) -> None:
+        """Let a server's timeout expire, and record the call."""
         with self._recorded(ServerCall(self._step, name, "alarm"), self._disks[name].text):
             super().ring(name)
 

@@ -123,6 +123,7 @@ class SimulationStory:
         return self._moment([cause, *news], arrow)._replace(label=f"{call.step}, call {len(self.trace.calls) - 1}")
 
     def _moment(self, sentences: list[str], arrow: tuple[int, int] | None) -> Moment:
+        """A snapshot of the servers for the figure, with the sentences as its caption."""
         examiner = self._examiner
         text = shorten(". ".join(dict.fromkeys(sentences)), _CHARACTERS)
         committed = {(position, entry) for position, (entry, _) in examiner.committed.items()}

@@ -113,6 +113,7 @@ class RunPlayer:
     def _runs(
         self, server: type, invariant: Invariant | None, rules: Sequence[Callable[[], RunRule]], layout: Layout
     ) -> Iterator[Run]:
+        """Yield a simulation and its random steps for each seed, each as a new case of the check."""
         has_clients = "request" not in self.without
         for number, seed in enumerate(self.seeds, 1):
             new_case(f"run {number:,} of {len(self.seeds):,} of {server.__name__}")
@@ -132,6 +133,7 @@ class RunPlayer:
         return story.trace
 
     def _size(self, seed: int) -> int:
+        """The number of servers in the run with this seed."""
         return self.sizes[seed % len(self.sizes)]
 
 

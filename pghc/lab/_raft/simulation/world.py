@@ -124,9 +124,11 @@ class World:
                 self.deliver(link, 0)
 
     def ask(self, name: str, kind: str) -> None:
+        """Send a new client request of this kind to a server."""
         self.send_request(name, self.new_request(kind))
 
     def retry(self, name: str, pick: int) -> None:
+        """Resend the earlier client request that ``pick`` selects to a server, if there is one."""
         if requests := self.judge.requests:
             self.send_request(name, requests[pick % len(requests)])
 
@@ -199,6 +201,7 @@ class World:
             del way_back[earlier:]
 
     def _read(self, name: str) -> ServerState:
+        """A server's current state. Raises `Broken` if its attributes cannot be interpreted."""
         state = self._reader.read(name, self.servers[name])
         if state.unreadable:
             raise Broken("The check cannot read your server", state.unreadable)
@@ -229,4 +232,5 @@ def is_request(text: str) -> bool:
 
 @cache
 def _links(names: str) -> tuple[str, ...]:
+    """All directed links between the servers, each as the sender's letter followed by the receiver's."""
     return tuple(sender + receiver for sender, receiver in permutations(names, 2))
