@@ -81,6 +81,7 @@ def _first_folder(name: str, specs: Sequence[str], container: Container | None) 
 
 
 def _with_digest(path: Path, text: str) -> Path:
+    """The path with a short hash of ``text`` appended to its name."""
     return path.with_name(f"{path.name}-{hashlib.sha256(os.fsencode(text)).hexdigest()[:8]}")
 
 
@@ -115,6 +116,7 @@ def install(
 
 
 def _wait_for_turn(lock: IO[str], progress: Callable[[str], None]) -> None:
+    """Take the file lock, waiting while another process fetches. Raises `ClusterError` after `TURN_SECONDS`."""
     deadline = None
     while deadline is None or time.monotonic() < deadline:
         with suppress(BlockingIOError):
@@ -134,6 +136,7 @@ def _install(
     lock: IO[str],
     progress: Callable[[str], None],
 ) -> None:
+    """Run the installer in a child process, and replace ``target`` only when the new folder is complete."""
     unfinished = target.with_name("unfinished")
     log = target.with_name("installer.log")
     network = environments.environment(*environments.NETWORK, *CERTIFICATE_VARIABLES, CHANNEL_VARIABLE)
@@ -201,6 +204,7 @@ def _installer_error(name: str, log: Path) -> ClusterError:
 
 
 def _main() -> int:
+    """Install the packages that the command line names, and print where they are."""
     if len(sys.argv) < 3:
         script_output.say("Usage: python -m pghc._host.conda NAME SPEC...")
         return 2

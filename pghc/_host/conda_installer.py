@@ -64,6 +64,7 @@ class _Reporter(InstallerReporter):
         self._print()
 
     def _print(self) -> None:
+        """Report the downloaded and the total bytes to the parent process, as one line."""
         with self._lock:
             done_bytes = min(sum(self._bytes_of_download.values()), self._total_bytes)  # a retry counts twice
             sys.stdout.write(f"{done_bytes} {self._total_bytes}\n")
@@ -71,6 +72,7 @@ class _Reporter(InstallerReporter):
 
 
 async def _install(unfinished: Path, earlier: Path, platform: str, target: Path, specs: Sequence[str]) -> None:
+    """Install into ``unfinished`` for use at ``target``. Reuses the packages of ``earlier`` if all are cached."""
     packages = unfinished.with_name("packages")  # all folders link to these files, so they share their libraries
     index = unfinished.with_name("index")
     for private in (index, unfinished / "conda-meta"):  # their files hold the channel's address with its password
@@ -98,6 +100,7 @@ async def _install(unfinished: Path, earlier: Path, platform: str, target: Path,
 
 
 def _container_system() -> list[GenericVirtualPackage]:
+    """The virtual packages that describe a container's system to the solver, in place of this machine's."""
     return [
         GenericVirtualPackage(PackageName(name), Version(version), BuildString("0"))
         for name, version in CONTAINER_SYSTEM.items()
@@ -115,6 +118,7 @@ def _end_with_input() -> None:
 
 
 def _main() -> None:
+    """Install the packages that the command line names, and exit. An error becomes one line on stderr."""
     unfinished, earlier, platform, target, *specs = sys.argv[1:]
     threading.Thread(target=_end_with_input, daemon=True).start()
     exit_code = 0

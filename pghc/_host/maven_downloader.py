@@ -22,6 +22,7 @@ def _first_cause(error: BaseException) -> str:
 
 
 def _main() -> None:
+    """Download the jars that the command line names, and print each path relative to the download directory."""
     directory, *wanted = sys.argv[1:]
     try:
         maven = MavenContext(repo_cache=Path(directory), local_repos=[], timeout=ANSWER_SECONDS)

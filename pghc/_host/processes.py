@@ -122,6 +122,7 @@ class Children:
         await asyncio.gather(*map(kill, processes))
 
     def _reap(self) -> None:
+        """Mark the children that have exited as ended. Runs on SIGCHLD."""
         for process in self.living:
             if process.popen.poll() is not None:
                 self._living.discard(process)
@@ -278,6 +279,7 @@ def _die_with(parent: int) -> Callable[[], None]:
     """
 
     def arrange() -> None:
+        """In the child, request SIGKILL at the parent's death, and exit if the parent is already gone."""
         if _libc:
             _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
             if os.getppid() != parent:  # the parent has ended meanwhile

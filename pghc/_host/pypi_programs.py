@@ -50,6 +50,7 @@ def reachable(programs: Path, progress: Progress) -> Path:
 
 
 def _copy(installation: Path, target: Path) -> None:
+    """Copy an installation and its wheel's shared libraries to ``target``, readable by every user."""
     package = installation.parent
     libraries = package.with_name(f"{package.name}.libs")
     with tempfile.TemporaryDirectory(dir=target.parent) as temporary:
@@ -64,5 +65,6 @@ def _copy(installation: Path, target: Path) -> None:
 
 
 def _in_package(name: str, path: str) -> Path | None:
+    """A path inside the Python package ``name``, or None if the package is not installed."""
     spec = find_spec(name)
     return Path(spec.origin).parent / path if spec and spec.origin else None

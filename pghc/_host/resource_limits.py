@@ -64,8 +64,10 @@ def check_limits() -> None:
 
 
 def _number(limit: int | None) -> float:
+    """A resource limit as a comparable number, with infinity for no limit."""
     return float("inf") if limit is None or limit == resource.RLIM_INFINITY else limit
 
 
 def _limit(number: float) -> int:
+    """The number as ``setrlimit`` takes it, with ``RLIM_INFINITY`` for infinity."""
     return resource.RLIM_INFINITY if number == float("inf") else int(number)

@@ -115,6 +115,7 @@ def find_psql(progress: Progress) -> str:
 
 
 def _servers_user() -> int | None:
+    """The uid that servers run as if this process is root's. None means the current user."""
     return NOBODY if os.geteuid() == 0 else None
 
 
@@ -144,21 +145,25 @@ def _fetch_programs(name: str, find_package: Callable[[], Path | None], uid: int
 
 
 def _failure_mark() -> Path:
+    """The file whose modification time says when a fetch from conda-forge last failed."""
     return directories.cache() / "conda-forge-failed"
 
 
 def _remember_failure() -> None:
+    """Record that a fetch from conda-forge has just failed."""
     with suppress(OSError):  # then the next start asks conda-forge again
         _failure_mark().touch()
 
 
 def _has_failed_lately() -> bool:
+    """Whether a fetch from conda-forge has failed within the last `RETRY_SECONDS`."""
     with suppress(OSError):
         return time.time() - _failure_mark().stat().st_mtime < RETRY_SECONDS
     return False
 
 
 def _main() -> int:
+    """Find or fetch the servers' programs, or only Postgres if the argument is "postgres"."""
     environments.prepare()
     find = find_postgres if sys.argv[1:] == ["postgres"] else find_tools
     try:

@@ -86,6 +86,7 @@ def _find_jars(progress: Progress) -> tuple[Path, ...]:
 
 
 def _jar(coordinates: str) -> Path:
+    """The path in the cache for the jar with these Maven coordinates."""
     _, artifact, version = coordinates.split(":")
     return directories.cache() / "jars" / f"{artifact}-{version}.jar"
 
@@ -95,6 +96,7 @@ def _is_sound(jar: Path, digest: str) -> bool:
 
 
 def _from_maven(wanted: Sequence[str]) -> None:
+    """Download jars from Maven Central, check their SHA-256, and move them into the cache."""
     home = directories.cache() / "jars"
     directories.make_in_cache(home)
     with tempfile.TemporaryDirectory(dir=home) as temporary:

@@ -51,10 +51,12 @@ def text_of(path: Path, *, warn: bool = True) -> str:
 
 
 def archive_error(path: Path) -> BadInput:
+    """The error for a pg_dump archive that was given in place of SQL."""
     return BadInput(f"{path} is an archive of pg_dump, not SQL", f"Convert it: pg_restore -f schema.sql {path}")
 
 
 def _content(path: Path) -> bytes:
+    """The file's bytes, decompressed if gzipped. Raises `BadInput` if the file is unreadable or too large."""
     try:
         with path.open("rb") as file:
             data = (gzip.GzipFile(fileobj=file) if file.peek(2).startswith(b"\x1f\x8b") else file).read(MOST_BYTES + 1)

@@ -69,6 +69,7 @@ class Psql:
         self._process.kill()
 
     def _write(self, unsent: memoryview) -> memoryview:
+        """Write one chunk to psql's input and return the rest, which is empty if psql has ended."""
         try:
             return unsent[os.write(self._input, unsent[: 1 << 16]) :]
         except BrokenPipeError:  # its messages say why it has ended

@@ -76,4 +76,5 @@ def _definition(statement: Statement, name: str, options_start: int) -> list[str
 
 
 def _creations(names: list[str]) -> list[str]:
+    """A CREATE ROLE statement for each name."""
     return [f"create role {name}" for name in names]

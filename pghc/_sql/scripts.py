@@ -80,6 +80,7 @@ def read_files(migrations: list[Migration], sql_of: Callable[[Path], str] = text
 
 
 def _script(sections: list[Section], file: str) -> Script:
+    """Split the sections into statements, check them, and combine them into one script."""
     statements: list[Statement] = []
     for section in sections:
         statements += _section_statements(section, file)

@@ -45,6 +45,7 @@ def place(file: str, line: int) -> str:
 
 
 def place_in(text: str, index: int, file: str) -> str:
+    """The file and line of the character at ``index``, for a message."""
     return place(file, text.count("\n", 0, index) + 1)
 
 
@@ -143,10 +144,12 @@ class _Splitter:
         self.at = position
 
     def _place(self, position: int) -> str:
+        """The file and line of the character at ``position``, for a message."""
         return place(self.file, self.line + self.text.count("\n", self.at, position))
 
 
 def _join_shape(pieces: list[str], last: str) -> str:
+    """Join the pieces of SQL whose comments and quoted text are masked. A byte order mark becomes a space."""
     return "".join([*pieces, last]).replace("\ufeff", " ")
 
 

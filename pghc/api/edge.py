@@ -48,6 +48,7 @@ class Edge:
         scope = {**scope, "method": "GET" if method == "HEAD" else method}
 
         async def answer(message: MutableMapping[str, Any]) -> None:
+            """Send an ASGI message. At the start of a response, note the status and add no-store and nosniff."""
             nonlocal status
             if message["type"] == "http.response.start":
                 status = message["status"]
@@ -68,6 +69,7 @@ class Edge:
             self._record(scope, method, status or 500, time.monotonic() - began)
 
     def _refusal(self, scope: Scope) -> Response | None:
+        """The error response if too many requests are open or access is denied, otherwise None."""
         if self._open > MAX_OPEN:
             return problem(503, "unavailable", f"the node has {MAX_OPEN} requests in progress; nothing was written")
         settings, public = self._settings, scope["path"] in OPEN_TO_ALL
@@ -77,6 +79,7 @@ class Edge:
         return None
 
     def _record(self, scope: Scope, method: str, status: int, seconds: float) -> None:
+        """Count a finished request in the metrics. Log it if it failed or debug logging is on."""
         path = scope["path"] if scope["path"] in self._paths else "other"
         self._metrics.requests.labels(method if path != "other" else "other", path, status).inc()
         if status >= 400 or log.isEnabledFor(logging.DEBUG):

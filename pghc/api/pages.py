@@ -48,6 +48,7 @@ def add_to(app: FastAPI, settings: Settings) -> None:
 
 
 def _page(text: str, policy: str) -> Response:
+    """An HTML response with ``policy`` as its Content-Security-Policy."""
     return Response(text, media_type="text/html", headers={"Content-Security-Policy": policy})
 
 

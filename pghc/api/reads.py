@@ -68,6 +68,7 @@ class Reads:
         return await asyncio.get_running_loop().run_in_executor(self._threads, self._read, what, position)
 
     def _read(self, what: Callable[[Reader], T], position: int) -> T:
+        """Run ``what`` on the first server that is available and has reached ``position``."""
         failure: PghcError | None = None
         for name in self._servers_in_turn():
             reader, wait = (self._primary, PATIENT) if name == self.primary else (self._readers[name], BRIEF)
@@ -118,6 +119,7 @@ class Reads:
         """The verdict on the last entries of one server."""
 
         def judge(reader: Reader) -> Verdict:
+            """Check that the server answers, then audit it on a separate connection with a longer timeout."""
             reader.cursor()  # does it answer at all? The reader below would wait for long
             with Reader(self._view, reader.node, timeout=VERIFY, connections=1) as patient:
                 return audit(patient, last)

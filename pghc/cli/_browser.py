@@ -49,6 +49,7 @@ def remove_files() -> None:
 
 
 def _browser_reads_home() -> bool:
+    """Whether the browser can probably open a file in this user's home directory."""
     if _is_wsl() or any(name in os.environ for name in ELSEWHERE):
         return False
     return not any(part.startswith(".") for part in Path.home().resolve().parts)

@@ -44,6 +44,7 @@ def run(exploration: Exploration, *, replays: bool, json: bool, everything: bool
     code = 2
 
     def report(summarize: Callable[[], Summary]) -> None:
+        """Analyze the run, print the report, write the HTML page if requested, and set the exit code."""
         nonlocal code
         with interrupts.reporting(REPORT_SECONDS):
             listener.begins("looking for the causes")
@@ -161,6 +162,7 @@ def _showing_progress(stages: int) -> Iterator[Listener]:
         status = _StageProgress(bar, task, stages)
 
         def tell() -> None:
+            """Print the progress every `PROGRESS_SECONDS`, for output that cannot show a bar."""
             while not ended.wait(PROGRESS_SECONDS):
                 terminal.note(str(status))
 

@@ -24,6 +24,7 @@ class LessonFiles(AsyncLargeFileManager):
     """Jupyter's usual access to files, with `drop_dead_widgets` for each notebook that it reads."""
 
     async def get(self, *args: Any, **kwargs: Any) -> Any:
+        """Read a file for Jupyter, omitting a notebook's outputs of widgets that no longer exist."""
         file = await AsyncLargeFileManager.get(self, *args, **kwargs)
         if file["type"] == "notebook" and file["content"] and _widget_outputs(file["content"]):
             alive = await self._living_widgets(file["path"])
@@ -42,6 +43,7 @@ class LessonFiles(AsyncLargeFileManager):
 
 
 async def _ask_for_widgets(kernel: Any) -> Collection[str] | None:
+    """The ids of the kernel's open widgets, or None if the kernel does not answer in time."""
     client = kernel.client()
     try:
         client.comm_info(target_name="jupyter.widget")

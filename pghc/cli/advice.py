@@ -21,6 +21,7 @@ def aimed(text: str) -> str:
     """The text with each `pghc ...` made complete: how the program is called here, and which cluster is meant."""
 
     def with_options(found: re.Match[str]) -> str:
+        """One matched command, with the program's name and the cluster options that the command lacks."""
         options = [f" {option} {shlex.quote(value)}" for option, value in aim.items() if option not in found[1]]
         return f"`{program()} {found[1]}{''.join(options)}`"
 

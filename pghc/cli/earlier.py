@@ -66,4 +66,5 @@ def _successors(name: str, today: Collection[str]) -> str:
 
 
 def _link(name: str) -> str:
+    """A Markdown link to the file, labelled with its name without the suffix."""
     return f"[{PurePath(name).with_suffix('')}]({quote(name)})"

@@ -20,6 +20,7 @@ def adapt() -> None:
 
 
 def _substitute(error: UnicodeError) -> tuple[str, int]:
+    """A codec error handler that replaces an unencodable character with its ASCII stand-in or "?"."""
     if not isinstance(error, UnicodeEncodeError):
         raise error
     return _IN_ASCII.get(error.object[error.start], "?"), error.start + 1

@@ -56,6 +56,7 @@ def append(
         return 2
 
     def overdue() -> int:
+        """The exit code when the time is up. Reports a timeout unless the append already has an outcome."""
         kind = Indefinite if sent.is_set() else Unavailable
         late = kind(f"{view.region}: no answer within {timeout:g} s", "`pghc status` shows what answers.")
         return ended[0] if ended else fail(late)

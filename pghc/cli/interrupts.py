@@ -135,6 +135,7 @@ def _handle_signal(number: int, _frame: FrameType | None) -> None:
 
 
 def _raise_if_due() -> None:
+    """Raise the exception for a received signal once, unless interrupts are being held back."""
     global _raised
     if code and not _holds and not _raised:
         _raised = True

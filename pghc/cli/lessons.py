@@ -125,6 +125,7 @@ def _search_path(*parts: str | None) -> str:
 
 
 def _say_where(copy: copies.Copy, first: str) -> None:
+    """Print where the user's lessons are, which edited files were kept, and where to begin."""
     if copy.release:
         new = f", {copy.new} new or updated files" if copy.new else ""
         terminal.say(f"Your copy of the lessons: {copy.directory}{new}")

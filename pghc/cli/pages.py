@@ -17,6 +17,7 @@ def watch(replay: Path | None, port: int, browser: bool, backend: str, directory
         raise advice.lacking("the live page", error, "api") from error
 
     def tell(address: str) -> None:
+        """Print the live page's address, and open it in a browser if requested."""
         terminal.say(f"Live page: {address}\nCtrl-C closes it.")
         if browser:
             _browser.open_page(address)

@@ -43,6 +43,8 @@ STATES = {"running": "green", "paused": "yellow", "stopped": "red", "unreachable
 
 
 class _Console(Console):
+    """A console that exits quietly, with the exit code of SIGPIPE, when its pipe is closed."""
+
     def on_broken_pipe(self) -> None:
         """The reader of our output has closed the pipe: end as programs do that a closed pipe ends."""
         os.dup2(os.open(os.devnull, os.O_WRONLY), self.file.fileno())
@@ -191,6 +193,8 @@ def put_table(full: Table, console: Console | None = None) -> None:
 
 
 class _NoteColumn(TextColumn):
+    """A text column of a progress bar that stays on one line."""
+
     def render(self, task: Any) -> Text:
         text = super().render(task)
         text.no_wrap = True  # if the column said so, rich would narrow the others

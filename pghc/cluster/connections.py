@@ -50,6 +50,7 @@ class _NodeConnection(BoundedConnection):
     node = ""
 
     def wait(self, *arguments: Any, **more: Any) -> Any:
+        """Wait as psycopg does, and attach the node's name to any psycopg error."""
         try:
             return super().wait(*arguments, **more)
         except psycopg.Error as error:

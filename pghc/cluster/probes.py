@@ -81,6 +81,7 @@ async def _exchange(address: Address, question: bytes, most: int = -1) -> bytes:
 
 
 def _ask_postgres(node: Node, view: View, seconds: float) -> str:
+    """A status line about the server's replication and, for a primary, manual changes and lagging slots."""
     conninfo = view.conninfo(node.name) | {"connect_timeout": max(int(seconds), 2)}  # libpq takes 1 for 2
     limits = f"-c statement_timeout={seconds * 1000:.0f} -c lock_timeout={seconds * 250:.0f}"
     with open_postgres(conninfo, seconds=seconds, options=limits) as connection:

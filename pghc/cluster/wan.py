@@ -180,6 +180,7 @@ class _DelayLine:
         self._arm()
 
     def _arm(self) -> None:
+        """Set the timer for the next delivery, if the link is open and no timer is set."""
         if self._timer is None and self.state == "open" and self._under_way:
             self._timer = self._loop.call_at(self._under_way[0][0] - AHEAD, self._deliver_due)
 
@@ -352,11 +353,13 @@ class _ProxiedConnection:
         self._forget()
 
     def _forget(self) -> None:
+        """Remove this connection from the set of open ones, and cancel its connect timeout."""
         self._register.discard(self)
         if self._opening:
             self._opening.cancel()
 
     def _at_server(self, mark: _LinkSignal) -> None:
+        """Handle a signal that reaches the server's end by connecting, passing on EOF, or aborting."""
         if mark is _LinkSignal.CONNECT:
             if not self.dialler.closed:
                 self._dial = asyncio.create_task(self._dial_server())
@@ -366,6 +369,7 @@ class _ProxiedConnection:
             self.server.abort()
 
     def _at_dialler(self, mark: _LinkSignal) -> None:
+        """Handle a signal that reaches the client's end by starting to forward data, passing on EOF, or aborting."""
         if mark is _LinkSignal.CONNECTED:
             early, self._early = self._early or [], None
             if self._opening:
@@ -398,6 +402,7 @@ class _ProxiedConnection:
             self.back.send(_LinkSignal.CONNECTED)
 
     def _end(self, receiver: _ProxySocket) -> None:
+        """Pass EOF to ``receiver``, and close both sockets once both directions have ended."""
         receiver.end()
         self._ended += 1
         if self._ended == 2:

@@ -97,6 +97,7 @@ def _sql_files(changeset: str | Entries, changelog: Path) -> list[Migration]:
 
 
 def _applies(options: dict[str, str], changelog: Path) -> bool:
+    """Whether an entry with these options is to be loaded. Refuses a property in ``dbms`` or ``ignore``."""
     if "${" in options.get("dbms", "") + options.get("ignore", ""):
         raise _unsupported_error(changelog, "a property in dbms or ignore")
     return liquibase.applies(options)
@@ -172,6 +173,7 @@ def _from_xml(elements: list[ElementTree.Element]) -> Entries:
 
 
 def _from_data(data: object) -> str | Entries:
+    """Parsed JSON or YAML as a changelog's nested (name, content) entries. Scalars become text."""
     if isinstance(data, dict):
         names = sorted(data, key=lambda name: name != "<<")  # a mapping's own keys override the merged ones
         return [(name, _from_data(data[name])) for name in names]
@@ -193,4 +195,5 @@ def _entries(content: str | Entries) -> Entries:
 
 
 def _options(content: str | Entries) -> dict[str, str]:
+    """The entries whose values are plain text, by lowercase name."""
     return {name.lower(): value.strip() for name, value in _entries(content) if isinstance(value, str)}

@@ -36,6 +36,7 @@ def has_flyway_name(path: Path) -> bool:
 
 
 def would_run(path: Path) -> bool:
+    """Whether the file is a migration or callback that its .conf file does not disable."""
     condition = setting(Path(f"{path}.conf"), "shouldExecute")
     if condition not in ("", "true", "false"):
         warnings.warn(f"{path} is loaded, because PGHC does not evaluate shouldExecute.", stacklevel=2)
@@ -48,6 +49,7 @@ def order_scripts(files: list[Path]) -> list[Path]:
     callbacks = sorted((file for file in files if not is_migration(file)), key=_description)
 
     def at(*events: str) -> list[Path]:
+        """The callback files for these events, in the order of the events."""
         found = []
         for event in events:
             found += [file for file in callbacks if file.stem.partition("__")[0] == event]
@@ -122,4 +124,5 @@ def _version(text: str) -> Version:
 
 
 def _description(file: Path) -> str:
+    """The part of the file's stem after ``__``, with spaces for underscores."""
     return file.stem.partition("__")[2].replace("_", " ")

@@ -148,6 +148,7 @@ def _without_undo(scripts: list[Path]) -> list[Path]:
 
 
 def _number(file: Path) -> str:
+    """The first version number in the file's name, such as 003 or 1.2. Empty if there is none."""
     found = _NUMBER.search(file.name)
     return found[0] if found else ""
 
@@ -203,6 +204,7 @@ def _order_migrations(tools: Tools) -> list[Migration]:
 
 
 def _tool_of(file: Path) -> Tool | None:
+    """The migration tool that the file is written for, judged by its name, the files beside it and its text."""
     if (file.parent / plans.JOURNAL).is_file():
         return Tool.DRIZZLE
     if flyway.is_migration(file):

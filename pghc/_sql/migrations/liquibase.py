@@ -33,6 +33,7 @@ _DEFAULT_DELIMITER = re.compile(r"(?im)(?<=;)\s*^[ \t]*(?:/|go)[ \t\r]*$")
 
 
 def is_formatted(text: str) -> bool:
+    """Whether the text begins with the header of Liquibase's formatted SQL."""
     return bool(_HEADER.match(text))
 
 
@@ -72,6 +73,7 @@ def changesets(text: str, file: str) -> list[Section]:
 
 
 def _attributes(text: str) -> dict[str, str]:
+    """The ``name:value`` pairs in the text, by lowercase name."""
     text = _PADDED.sub(r"\1:", text)
     return {name.lower(): quoted or plain for name, quoted, plain in _ATTRIBUTE.findall(text)}
 

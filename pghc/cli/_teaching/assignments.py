@@ -93,6 +93,7 @@ def _mark_exercises(notebook: NotebookNode, lesson: Path, solutions: Path) -> No
 
 
 def _solution_block(file: Path, where: str) -> str:
+    """The model solution in ``file``, between nbgrader's solution markers. Raises `BadInput` if it is missing."""
     if not file.is_file():
         raise BadInput(f"{where}: this exercise has no model solution", f"Write one into {file}.")
     return f"\n\n### BEGIN SOLUTION\n{file.read_text('utf-8-sig').rstrip()}\n### END SOLUTION"
@@ -139,6 +140,7 @@ def _relink(text: str) -> str:
     """
 
     def link(found: re.Match[str]) -> str:
+        """The replacement for one Markdown link. A link to anything but a notebook keeps only its label."""
         target = Path(found["target"])
         if target.suffix != ".ipynb":
             return found["label"]

@@ -51,6 +51,7 @@ class Attempts:
                 return ending
 
     def _is_fatal(self, statement: CellStatement) -> bool:
+        """Whether the statement has already timed out or crashed a kernel."""
         return statement in self.failures and self.failures[statement].kind in ("timeout", "crash")
 
     def _run_in_new_kernel(self, statements: Sequence[CellStatement], check: str) -> CodeEnding | None:

@@ -82,6 +82,7 @@ class Assignment:
         return f"{pages} {returned} students can fetch it on the hub."
 
     def _collect(self) -> None:
+        """Collect the submissions from the exchange folder and from downloaded archives, and note any problems."""
         with tempfile.TemporaryDirectory() as copy:
             self.problems += copy_submissions(self._exchange, self._name, Path(copy))
             self._run_nbgrader_or_raise(
@@ -91,6 +92,7 @@ class Assignment:
             self.problems += _log_messages("ERROR", self._run_nbgrader_or_raise("zip_collect", self._name, "--force"))
 
     def _export(self) -> None:
+        """Export the marks with nbgrader, and print the warnings about this assignment."""
         # A missing submission may be one that could not be collected, so it gets no row
         for warning in _log_messages("WARNING", self._run_nbgrader_or_raise("export", "--ExportMarked.by_record=True")):
             if warning.startswith(f"{self._name}: "):
@@ -146,6 +148,7 @@ class Assignment:
         return self._folder("autograded", student).is_dir() and not was_interrupted
 
     def _students_in(self, step: str) -> list[str]:
+        """The students who have this assignment in the folder of an nbgrader step, such as "submitted"."""
         return sorted(folder.parent.name for folder in self._course.glob(f"{step}/*/{self._name}"))
 
     def _folder(self, step: str, student: str) -> Path:
@@ -177,6 +180,7 @@ class Assignment:
 
 
 def _image() -> str:
+    """The name of the Docker image in which submissions are marked."""
     return os.environ.get("PGHC_IMAGE", "pghc-lab")
 
 

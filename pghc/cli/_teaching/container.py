@@ -37,6 +37,8 @@ class _MarkingJob(msgspec.Struct):
 
 
 class _JobResult(msgspec.Struct):
+    """The container's reply, with the outputs by cell index or the reason why the notebook was not marked."""
+
     outputs: dict[int, list[dict[str, Any]]] = {}
     not_marked: str = ""
 
@@ -97,6 +99,7 @@ def _serve_job() -> None:
 
 
 def _end_with_input() -> None:
+    """Exit this process as soon as stdin closes or delivers another byte."""
     os.read(sys.stdin.fileno(), 1)
     os._exit(1)
 

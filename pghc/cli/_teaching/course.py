@@ -99,6 +99,7 @@ def update_assignments(
 
 
 def _reason_to_keep(course: Path, name: str, now: Mapping[str, str], recorded: Mapping[str, str] | None) -> str:
+    """Why an assignment's source must not be overwritten, and what to do. Empty if it may be overwritten."""
     remedy = f"To get the new version, move source/{name} away and run this command again."
     if (course / "release" / name).exists():
         return f"It is released, and its marks depend on it. {remedy}"

@@ -40,6 +40,7 @@ class WebsiteCollector(FileNameCollectorPlugin):  # type: ignore[misc]  # nbgrad
 
     @cached_property
     def _download(self) -> SortedDownload:
+        """The extracted files, classified as submissions or problems. Logs each problem."""
         download = _sort_extracted_files(self.parent)
         for problem in download.problems:
             self.log.error(problem)

@@ -66,6 +66,8 @@ def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[Ce
 
 
 class _Submission:
+    """Runs the checks of one student's notebook against the student's code."""
+
     def __init__(self, notebook: NotebookNode, lesson: _TeachersLesson, attempts: Attempts) -> None:
         self._cells = notebook.cells
         self._lesson = lesson

@@ -23,6 +23,7 @@ Server = Annotated[str, typer.Argument(metavar="SERVER", help="A server, as in `
 
 
 def _faults(backend: str, directory: Path | None, server: str | None = None) -> Faults:
+    """The fault injector for the chosen cluster. Checks the name ``server`` first, if one is given."""
     cluster = open_backend(backend, directory)
     if server:
         servers.check_server(cluster, server)

@@ -57,4 +57,5 @@ async def streams(connection: Connection, *, replicas_only: bool = False) -> int
 
 
 def schema() -> str:
+    """The SQL that creates the lab's schema, from schema.sql."""
     return files("pghc.plumbing").joinpath("schema.sql").read_text()

@@ -41,6 +41,7 @@ class _Incumbent(Primary):
     """The primary that ``view`` names. A successor cannot replace it while the mesh is locked."""
 
     def use(self, node: str) -> None:
+        """Close the connections instead of switching to another primary."""
         if node != self.node:
             self.close()  # its pending queries fail
 
@@ -214,6 +215,7 @@ def subscriber(slot_name: str) -> str:
 
 
 def _subscriptions(store: Reader, which: str = "true") -> list[tuple[int, str]]:
+    """The oid and name of each subscription that meets the SQL condition ``which``."""
     query = f"select oid::bigint, subname from {SUBSCRIPTIONS} s where {which} order by subname"
     rows = store.rows(query, what="list subscriptions")
     return [(oid, name) for oid, name in rows]
@@ -230,6 +232,7 @@ def _end_workers(store: Reader) -> list[TupleRow]:
 
 
 def _later_chain_error(store: Reader, position: int) -> ClusterError:
+    """The error for a primary that has already begun a newer chain than the one at ``position``."""
     return ClusterError(f"{store.node}: a later chain has begun than that of log position {position}")
 
 

@@ -187,6 +187,7 @@ def find(views: Sequence[View]) -> list[Changes]:
 
 
 def _find(view: View) -> Changes:
+    """Connect to the region's primary, and return the changes that were made there by hand."""
     with (
         Reader(view, view.primary(), admin=True, timeout=20, connections=1) as primary,
         primary.connection("look at its schema") as connection,
@@ -218,6 +219,7 @@ def in_schema(connection: Connection) -> list[str]:
 
 
 def _missing_rows(connection: Connection) -> list[str]:
+    """A message for each of pghc.cursor and pghc.term that has lost its row."""
     query = """select 'pghc.cursor' where not exists (select from pghc.cursor)
                union all select 'pghc.term' where not exists (select from pghc.term)"""
     return [f"lacks the row of {table}" for (table,) in connection.execute(query)]

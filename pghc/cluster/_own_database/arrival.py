@@ -150,6 +150,7 @@ def _unreplicated_objects(primaries: Mapping[str, Connection]) -> tuple[str, ...
 
 
 def _read_link(name: str, primaries: Mapping[str, Connection], source: str, target: str) -> Link:
+    """The state of replication from ``source`` to ``target``. Raises `ClusterError` if the link is lost."""
     confirmed = value(
         primaries[source],
         "select confirmed_flush_lsn - '0/0' from pg_replication_slots where slot_name = %s and wal_status <> 'lost'",

@@ -122,6 +122,7 @@ def change(views: Sequence[View], name: str, statements: scripts.Source | script
     """Run a migration on every primary or on none, and replicate the new tables. Raises `BadInput`, `ClusterError`."""
 
     def refresh(link: tuple[View, str]) -> None:
+        """Add any new tables to one subscription, without copying their rows."""
         view, source = link
         with opened(view, name) as connection:
             if value(connection, _LACKS_TABLES, subscription(source)):
@@ -409,6 +410,7 @@ def _is_leftover(name: str) -> bool:
 
 
 def _machine() -> str:
+    """A short hash of the host name, which marks the databases that this machine creates."""
     return f"{zlib.crc32(socket.gethostname().encode()):08x}"
 
 

@@ -59,6 +59,7 @@ def load(views: Sequence[View], name: str, script: Script, psql: str) -> None:
     """Fill the new database ``name``, which does not replicate yet. Raises `BadInput`, `ClusterError`."""
 
     def run(session: PsqlSession) -> dict[str, TableDigest]:
+        """Run the script on one primary, and return the digests of its tables."""
         # Postgres runs a text of plain SQL in one transaction, and psql runs a file statement by statement
         if script.is_plain_text:
             session.execute("begin;")
@@ -144,6 +145,7 @@ def _commit(views: Sequence[View], sessions: Sequence[PsqlSession], ids: Sequenc
     """Commit on all primaries. If one fails, the `ClusterError` says which primaries have the change."""
 
     def commit(view: View, session: PsqlSession, transaction: str) -> str:
+        """Commit on one primary. Returns "committed", "aborted", or an empty string if the outcome is unknown."""
         try:
             session.execute("commit;")
         except PghcError:

@@ -41,6 +41,7 @@ class Replacing(Servers):
         copies.rebuild(self, name, progress)
 
     def _rejoin(self, node: str) -> None:
+        """If the node is a primary, try to link it with the regions that were promoted or rebuilt in its absence."""
         if node == self.view(self.topology.node(node).region).primary():
             with suppress(PghcError):  # the server is back; the next `up` repairs the rest
                 restoring.rejoin(self)
@@ -50,7 +51,8 @@ class Replacing(Servers):
         return self.lacking()
 
     @abstractmethod
-    def _start_as_it_is(self, node: str, lacks: dict[str, str]) -> None: ...
+    def _start_as_it_is(self, node: str, lacks: dict[str, str]) -> None:
+        """Start the server with its present data, without rebuilding it. ``lacks`` is the result of `_lacks`."""
 
     @abstractmethod
     def _resume(self, node: str) -> None: ...

@@ -161,6 +161,7 @@ def slot_of(publisher: Side, reader: Side) -> str:
 
 
 def _release(connection: Connection, slot: str) -> None:
+    """Terminate the backend that is using the replication slot, if any."""
     query = "select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name = %s and active"
     connection.execute(query, (slot,))
 

@@ -65,6 +65,7 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
             _finish_beginning([servers.view(name) for name in names], say)
 
         def to_copy(view: View, primary: str) -> list[str]:
+            """The region's replicas that need a fresh copy of the primary's data."""
             lineage = _lineage(view, primary)
             return [
                 name
@@ -83,6 +84,7 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
 
 
 def _finish_beginning(views: list[View], say: Say) -> None:
+    """Begin the newest chain in the regions that lack it. Raises `Blocked`, and only reports other `PghcError`s."""
     try:
         begin(views)
     except _locks.Blocked:

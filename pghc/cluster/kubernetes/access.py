@@ -97,6 +97,7 @@ class Access:
         self._kept_until = 0.0
 
     def _read_facts(self, seconds: float) -> Known:
+        """Read the kind cluster's topology, secrets and host ports. Raises `NotRunning` if any is missing."""
         with ThreadPoolExecutor(1) as pool:  # both at once: `status` has no time for one after the other
             asked = pool.submit(self.get, "configmaps,secrets", seconds)
             try:
@@ -340,6 +341,7 @@ def _has_kind_and_name(found: Json, kind: str, name: str) -> bool:
 
 
 def _states_in(objects: Iterable[Json]) -> dict[str, dict[str, str]]:
+    """The data of each state ConfigMap among the objects, by namespace."""
     return {
         each["metadata"]["namespace"]: each["data"] for each in objects if _has_kind_and_name(each, "ConfigMap", STATE)
     }

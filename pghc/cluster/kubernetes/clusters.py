@@ -81,6 +81,7 @@ class Clusters:
         topology, primaries = self.topology, self._primaries()
 
         def view(region: str) -> View | str:
+            """The region's view, or the error message if the view is unavailable."""
             try:
                 return self._view(region, primaries)
             except ClusterError as error:
@@ -190,6 +191,7 @@ class Forward:
             )
 
     def _run(self) -> None:
+        """Keep ``kubectl port-forward`` running until closed, restarting it on the same local ports."""
         while not self._closed.is_set():
             local = {name: address.port for name, address in self.addresses.items()}  # the same ports again
             ports = [f"{local.get(name, '')}:{port}" for port, name in self._servers.items()]

@@ -146,9 +146,11 @@ class Kind(Replacing):
         _wait_until(lambda: reading.running(self.access.pod(server)) != before, f"{node} does not end", node)
 
     def _lacks(self) -> dict[str, str]:
+        """The servers that cannot start with their present data, each with the reason."""
         return self.access.lacks()
 
     def _start_as_it_is(self, node: str, lacks: dict[str, str]) -> None:
+        """Start the server without rebuilding it. Refuses if both the server and its primary lack usable data."""
         server = self.topology.node(node)
         primary = self.view(server.region).primary()
         if node in lacks and primary in lacks:
@@ -161,6 +163,7 @@ class Kind(Replacing):
         view = self.view(server.region)
 
         def back() -> bool:
+            """Let the killed server restart, and return whether it answers yet."""
             self._release(server)
             return probe(server, view, status.GLANCE)[0]
 
@@ -191,6 +194,7 @@ class Kind(Replacing):
             list(pool.map(self._lose, lost))
 
     def _lose(self, server: Node) -> None:
+        """Kill the server and delete its data, if it has any."""
         if losses.is_database(server):
             was_paused = reading.state(self.access.pod(server)) == "paused"
             self.access.in_pod(server, "server.sh lose")

@@ -65,6 +65,7 @@ def credentials(secret: Mapping[str, str]) -> Credentials:
 
 
 def _secrets() -> Iterable[Path]:
+    """The files of the mounted Secret, one per key."""
     return (path for path in SECRETS.iterdir() if path.is_file())
 
 
@@ -113,6 +114,7 @@ async def _connect(conninfo: dict[str, str | int], deadline: float) -> bootstrap
 
 
 async def _expect_streams(connection: bootstrap.Connection, expected: int) -> None:
+    """Raise `ClusterError` if fewer than ``expected`` replication streams are connected."""
     if (streams := await bootstrap.streams(connection)) < expected:
         raise ClusterError(f"{streams} of {expected} readers of the log are connected")
 
@@ -166,6 +168,7 @@ def control(wan: Wan, token: str) -> Callable[..., Awaitable[None]]:
     expected = f"Bearer {token}".encode()
 
     def act(method: str, path: list[str], body: bytes) -> list[dict[str, Any]]:
+        """Apply one request to the WAN, and return the state of all links."""
         match method, path:
             case "GET", ["links"] | ["health"]:
                 pass

@@ -105,6 +105,7 @@ def _collect_status(
         return detail
 
     def ask(first: Node) -> NodeStatus:
+        """The status of one server in its current role. ``first`` is the node as the topology defines it."""
         node = losses.in_its_part(first, primaries[first.region])
         port = views[node.region].addresses[node.name].port
         if node.region in away:
@@ -188,6 +189,7 @@ def _links(access: Access, region: str, seconds: float) -> list[LinkStatus]:
 
 
 def _remedy(access: Access, regions: int, machines: Mapping[str, str], cordoned: Collection[str] = ()) -> str:
+    """The advice for an unhealthy cluster, chosen by the state of its machines."""
     gone = [name for name in machine_names(access.cluster, regions) if name not in machines]
     paused = [name for name, state in machines.items() if state == "paused"]
     if _is_script_running(access):

@@ -77,6 +77,7 @@ class Patience:
             task.cancel()
 
     def _check(self, began: float) -> None:
+        """Raise `Stalled` if the wait has exceeded its total limit, or has made no progress for too long."""
         now = time.monotonic()
         if now - began > LIMIT_SECONDS:
             raise Stalled(f"after {LIMIT_SECONDS:g} s, the limit for a slow machine")
@@ -106,6 +107,7 @@ async def until(condition: Callable[[], Awaitable[bool]]) -> None:
 
 
 def _work_of(process: Process) -> _ProcessUsage:
+    """The CPU time of a process and its descendants, and the size of its log, as signs of progress."""
     cpu_seconds, log_bytes = 0.0, 0
     with suppress(*UNREADABLE):
         log_bytes = process.log.stat().st_size

@@ -93,6 +93,7 @@ class Creation:
             password.unlink()
 
     async def _fill_template(self) -> None:
+        """Run Postgres on the template directory to create the database and schema, then stop it cleanly."""
         deployment = self._deployment
         node = next(node for node in deployment.nodes if node.role == "primary")
         deployment.configure_postgres(node, self._template)

@@ -125,6 +125,7 @@ class LocalDeployment:
         return self.data / "passwords"
 
     def _service_file(self, region: str) -> Path:
+        """The path of the libpq service file that tells the region's servers where the primaries are."""
         return self.data / f"{region}.pg_service.conf"
 
     def _api_settings_file(self, node: Node) -> Path:
@@ -176,6 +177,7 @@ class LocalDeployment:
         for region in self.topology.regions:
 
             def seen(node: str, service: str, region: str = region.name) -> Address:
+                """The address at which this region reaches a node's service."""
                 return self._address_from(wan, region, node, service)
 
             self.configure_services(wan, region.name)

@@ -161,6 +161,7 @@ class Embedded(Replacing):
         return status
 
     def _repair(self, progress: Progress) -> None:
+        """Restore replication and wait for it, unless the schema was changed. Lists manual changes in ``news``."""
         changed = self._changed_by_hand()
         if not any(each.schema for each in changed):
             restoring.restore(self, progress)
@@ -179,6 +180,7 @@ class Embedded(Replacing):
         return any(node["state"] in ("stopped", "paused") and not node["lack"] for node in self._ask("nodes"))
 
     def _changed_by_hand(self) -> list[schema_drift.Changes]:
+        """The changes that were made by hand, for each primary that has any."""
         lacking = self.lacking()
         views = [view for view in map(self.view, self.topology.names) if view.primary() not in lacking]
         try:
@@ -268,6 +270,7 @@ class Embedded(Replacing):
         self._ask("kill", node=node)
 
     def _start_as_it_is(self, node: str, lacks: dict[str, str]) -> None:
+        """Ask the supervisor to start the server with its present data."""
         self._ask("start", START, node=node)
 
     def pause(self, node: str) -> None:
@@ -435,6 +438,7 @@ def nodes_of(topology: Topology, name: str) -> list[str]:
 
 
 def _shape(topology: Topology) -> list[tuple[str, int]]:
+    """The name and replica count of each region, for comparing topologies."""
     return [(region.name, region.replicas) for region in topology.regions]
 
 

@@ -35,6 +35,7 @@ def launch(orders: dict[str, Any], timeout: float) -> None:
 
 
 def _start() -> subprocess.Popen[bytes]:
+    """Start the supervisor process in a new session, with pipes for its standard streams."""
     return subprocess.Popen(
         [sys.executable, "-m", SUPERVISOR],
         bufsize=0,

@@ -60,6 +60,7 @@ def guess_data(directory: Path) -> Path:
 
 
 def _outside_name(directory: Path) -> str:
+    """The prefix of the name of this cluster's data folder under `OUTSIDE`."""
     return f"data-{hashlib.sha256(str(directory).encode()).hexdigest()[:16]}"
 
 

@@ -51,6 +51,7 @@ class Readiness:
         return False
 
     async def _says_anything(self, node: Node) -> bool:
+        """Whether the server responds at all, even if only to say that it is starting or stopping."""
         at = self._deployment.address(node.name, first_service(node.role))
         try:
             match node.role:
@@ -160,6 +161,7 @@ class Readiness:
         streams = 0
 
         async def all_read() -> bool:
+            """Whether all expected replication streams are connected to the primary."""
             nonlocal streams
             streams = await bootstrap.streams(connection, replicas_only=not between_regions)
             return streams >= expected
@@ -176,6 +178,7 @@ class Readiness:
 
 
 def _says_taken(log: str, port: int) -> bool:
+    """Whether a server's log says that the port is already in use."""
     return str(port) in log and any(
         sign in log for sign in ("Address already in use", "could not bind", "BindException")
     )

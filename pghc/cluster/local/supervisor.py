@@ -215,6 +215,7 @@ class Supervisor:
             await self._creation.make_mesh()
 
     async def _heal(self, say: Say) -> None:
+        """Heal all links, resume paused servers, and restart the hung or stopped servers that have usable data."""
         assert self._wan
         self._repairing = False
         self._wan.heal_links()  # first, because a quorum needs links
@@ -347,6 +348,7 @@ class Supervisor:
         await self.start(_, node)
 
     async def _end(self, node: str) -> None:
+        """Stop the node's server if it runs, or kill the server if it is paused."""
         process = self._servers.get(node)
         if process and process.paused:
             await self.kill(quiet, node)
@@ -378,6 +380,7 @@ class Supervisor:
             )
 
     def _server(self, node: str) -> Process:
+        """The node's latest process, which may have ended. Raises `BadInput` if the node was never started."""
         self._check_installed(self._cluster.topology.node(node))
         if node not in self._servers:
             raise BadInput(f"{node} is not started yet")
@@ -395,6 +398,7 @@ class Supervisor:
         return [node for node in nodes if not self._deployment.lack(node)]
 
     def _remedy(self, node: Node) -> str:
+        """The advice for a server that cannot start with its present data."""
         lacking = [each.name for each in self._deployment.nodes if self._deployment.lack(each)]
         return losses.remedy(self._cluster.topology, node, self._deployment.primaries[node.region], lacking)
 
@@ -513,6 +517,8 @@ class Supervisor:
         )
 
     async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Authenticate one client's request, run it, and send the progress and the outcome as JSON lines."""
+
         def send(**message: Any) -> None:
             writer.write(json.dumps(message).encode() + b"\n")
 
@@ -630,7 +636,10 @@ def _acquire_lock(lock: IO[str], files: ClusterDirectory) -> bool:
 async def _serve(
     files: ClusterDirectory, cluster: Cluster, tools: Tools, guard: Guard, lock: IO[str], owner: psutil.Process | None
 ) -> None:
+    """Run a supervisor for the cluster until it is stopped, loses its lock, or its owner ends."""
+
     def may_run() -> bool:
+        """Whether the directory's lock is still held and the owning process, if any, still runs."""
         return files.is_locked_by(lock) and (owner is None or _jupyter.runs(owner))
 
     await Supervisor(files, cluster, tools, guard).serve(partial(_report_ready, files), may_run)

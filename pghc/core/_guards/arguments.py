@@ -38,10 +38,12 @@ class Limits(NamedTuple):
 
     @property
     def patience_when_old(self) -> float:
+        """How long a writer waits for the entry of a number that has been empty for longer than `old_age`."""
         return min(self.patience, self.timeout * OLD_WAIT_SHARE_OF_TIMEOUT)
 
     @property
     def time_in_line(self) -> float:
+        """How long a caller may wait for its turn behind the writer's other callers."""
         return max(self.timeout - self.margin, self.timeout / 2)
 
     @property
@@ -50,10 +52,12 @@ class Limits(NamedTuple):
 
     @property
     def reset_time(self) -> float:
+        """How long the reset of the kept session between turns may take."""
         return min(self.silence, self.timeout / 3)
 
     @property
     def batch_time(self) -> float:
+        """How long a batch may run after its first number is used."""
         return min(self.patience, self.timeout * BATCH_SHARE_OF_TIMEOUT)
 
     @property

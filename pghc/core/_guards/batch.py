@@ -88,6 +88,7 @@ class BatchGuard(TransactionGuard):
         self._is_checked = False
 
     def check(self) -> None:
+        """Set up the session and check the primary's set-up, at most once per turn."""
         if self._is_checked:
             return
         try:
@@ -99,6 +100,7 @@ class BatchGuard(TransactionGuard):
         self._is_checked = True
 
     def before_taking(self, fill: Callable[[TransactionGuard, Row], None]) -> None:
+        """Check the set-up and catch up before a new batch. Raises `TimeoutError` if others wait and time is short."""
         self.check()
         self._session.checked_footprints.clear()
         self._session.drop_notifications()

@@ -46,6 +46,7 @@ class Baton:
         """A guard on the kept connection, or on a new one. ``leave`` passes the turn on if the block is stuck."""
 
         def leave_for_a_stuck_block() -> None:
+            """Pass the turn on when the watchdog fires, but only if the transaction already has its number."""
             if outcome.number is not None:  # the user's code may never return, and does not use the batch
                 leave()
 
@@ -69,6 +70,7 @@ class Baton:
             self._keep_or_close(session)
 
     def must_connect_to_tidy(self) -> bool:
+        """Whether giving up the batch's unused numbers needs a new connection."""
         return self._session is None and self.batch.is_running()
 
     def tidy(self, deadline: float) -> None:
@@ -99,6 +101,7 @@ class Baton:
             self._keep_or_close(session)
 
     def _keep_or_close(self, session: WriterSession) -> None:
+        """Keep the session for the next turn if it is safe to reuse, otherwise close it."""
         if session.is_reusable and session.is_idle() and not self.is_abandoned:
             self._session = session
         else:

@@ -330,10 +330,12 @@ def region_files(
 
 
 def _list(items: list[Json]) -> str:
+    """The JSON text of a Kubernetes List of these objects."""
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": items}, indent=2)
 
 
 def _image(name: str, image: str) -> Json:
+    """A Kustomize entry that replaces the image ``name`` with ``image``, by digest or by tag."""
     new, digest = image.split("@", 1) if "@" in image else (image, "")
     if digest:
         return {"name": name, "newName": new, "digest": digest}

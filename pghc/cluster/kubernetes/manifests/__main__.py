@@ -34,6 +34,7 @@ def _parser() -> ArgumentParser:
     commands = parser.add_subparsers(dest="command", required=True)
 
     def with_topology(name: str, what: str) -> ArgumentParser:
+        """Add a subcommand whose first argument is a topology file."""
         command = commands.add_parser(name, help=what)
         command.add_argument("topology", metavar="FILE", type=Path)
         return command
@@ -79,6 +80,7 @@ def _parser() -> ArgumentParser:
 
 
 def _gateway(text: str) -> tuple[str, str]:
+    """Split a REGION=HOST:PORT argument into the region and the address."""
     region, sign, address = text.partition("=")
     if not sign or not re.fullmatch(r"[\w.-]+:\d+", address):
         raise ValueError(text)
