@@ -32,6 +32,7 @@ def regions_to_restore(backend: Backend) -> Sequence[Region]:
     lacking = backend.lacking()
 
     def is_whole(region: Region) -> bool:
+        """Whether the region has all its servers and its first primary, and is not half rebuilt."""
         view = backend.view(region.name)
         if view.primary() != region.primary or any(node.name in lacking for node in region.nodes):
             return False

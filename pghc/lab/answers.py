@@ -83,6 +83,7 @@ class _Module:
         self._definitions: list[str] = []
 
     def add(self, name: str, value: Any) -> None:
+        """Add the import or definition that gives ``name`` its value. Raises `BadInput` if there can be none."""
         if name in self._names:
             return
         self._names.add(name)
@@ -123,4 +124,5 @@ def _public_module_of(name: str, value: object) -> str | None:
 
 
 def _alias(module: str, name: str) -> str:
+    """The ``as name`` clause of an import, or an empty string if the module keeps its own name."""
     return "" if module == name else f" as {name}"

@@ -293,6 +293,7 @@ class Database:
 
     @contextmanager
     def _held(self, source: str, target: str) -> Iterator[None]:
+        """Stop replication from ``source`` to ``target`` during the ``with`` block."""
         self._holds[source, target] += 1
         try:
             with lifecycle.opened(self._view(target), self.name) as connection:

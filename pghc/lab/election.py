@@ -87,6 +87,7 @@ def observe(
         return time.monotonic() - start
 
     def keep_taking(region: str) -> None:
+        """Take and record numbers in this region until the observation ends."""
         while not stop.wait(0.01):
             try:
                 number = take(region)

@@ -120,6 +120,7 @@ class Figures:
         return plots.ladder(rungs, heading)
 
     def _row(self, known: Iterable[Row], message: Message) -> Row | None:
+        """The known row with the message's number that the message's region wrote, or None."""
         number, nodes = int(message.label.split()[0]), self._topology.region(message.origin).databases
         return next((row for row in known if row.zk_id == number and row.node_id in nodes), None)
 

@@ -83,6 +83,7 @@ def positions(backend: Backend) -> pd.DataFrame:
 
 
 def _position(view: View, node: str, timeout: float) -> int | None:
+    """The log position of the server's cursor, or None if the cursor cannot be read."""
     try:
         with Reader(view, node, timeout=timeout, connections=1) as reader:
             return reader.cursor().position

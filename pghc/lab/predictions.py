@@ -120,6 +120,7 @@ class Prediction:
         return VBox([HTML(f"<b>{html.escape(self.question)}</b>"), field])
 
     def _answered(self, change: Mapping[str, str]) -> None:
+        """Store the form field's new value as the answer. An empty field means no answer."""
         self.answer = change["new"] or None
 
 

@@ -113,6 +113,7 @@ class _RacingClient:
             self._recorder.ok(*request, row)
 
     def _entry(self, number: object) -> Row:
+        """The region's entry with the number that the reader's function returned. Raises `BadInput` if missing."""
         query = "select zk_id, node_id, hash from chain where zk_id = %s and node_id = %s"
         if isinstance(number, Integral):
             row = self._db[self.region].execute(query, [int(number), self.region]).fetchone()
@@ -132,6 +133,7 @@ def _label_writes(writes: Sequence[Message]) -> list[Message]:
 
 
 def _result(path: Path, clients: Sequence[_RacingClient], writes: list[Message]) -> Race:
+    """Combine the counts, errors and latencies of all clients into one `Race`."""
     errors = sum((client.errors for client in clients), Counter[str]())
     return Race(
         writer="yours",

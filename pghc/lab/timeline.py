@@ -132,6 +132,7 @@ class Lag:
             reader.close()
 
     def _run(self) -> None:
+        """Sample every server's progress until stopped. A server that does not answer keeps its last value."""
         with ThreadPoolExecutor(len(self._readers)) as pool:
             asked: dict[str, Future[int | None]] = {}
             while not self._stop.is_set():

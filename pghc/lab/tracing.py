@@ -94,6 +94,7 @@ def writes(primaries: Mapping[str, Connection], table: str) -> list[Message]:
 
 
 def _inserts(connection: Connection, region: str, table: str) -> list[tuple[Any, ...]]:
+    """The table's traced inserts in one region, in order of time. Warns of lost times, updates and deletes."""
     name = _resolve_table(connection, table)
     traced = "select true from pg_trigger where tgrelid = %s::regclass and tgname = 'record_arrival'"
     if not value(connection, traced, name):

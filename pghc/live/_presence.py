@@ -39,6 +39,7 @@ class Presence:
         return time.monotonic() < self._view_until or (self._cell_runs and self._had_view)
 
     def view_has_asked(self) -> None:
+        """Count the student as present for another `QUIET_SECONDS`, because a view has asked for events."""
         self._view_until = time.monotonic() + QUIET_SECONDS
         self._had_view = True
         self._need(True)

@@ -36,6 +36,7 @@ class Saying(NamedTuple):
 
 
 def _fault_saying(name: str) -> Saying:
+    """Templates of the shell command and the Python code that inject this fault."""
     fields = [f"{{{parameter}}}" for parameter in ACTIONS[name].parameters]
     arguments = ", ".join(each if each == "{delay_ms}" else f'"{each}"' for each in fields)
     return Saying(f"pghc fault {name} {' '.join(fields)} --seconds 60", f"with lab.faults.{name}({arguments}): ...")
@@ -72,6 +73,7 @@ def hello(backend: Backend) -> dict[str, Any]:
 
 
 def _portable_command(command: str, backend: Backend) -> str:
+    """Add the program's path and the cluster's options to a ``pghc`` command. Other commands stay unchanged."""
     return for_any_terminal(command, backend) if command.startswith("pghc ") else command
 
 
@@ -165,6 +167,7 @@ class Control:
     # Runs
 
     def _run(self, writer: str, clients: int, seconds: int) -> None:
+        """Run a workload, and report its progress and verdict to the stream. Refuses a second concurrent run."""
         with self._lock:
             if self._closed:
                 raise BadInput("the page is closed")
@@ -173,6 +176,7 @@ class Control:
             self._running, self._stopping = True, False
 
         def tell(state: str, ok: int = 0, **more: Any) -> None:
+            """Put the run's state into the stream, and note whether the run is still in progress."""
             self._running = state not in ("done", "failed")  # first: the event may start the next run
             self._stream.put(make("run", state=state, writer=writer, clients=clients, acknowledged=ok, **more))
 

@@ -37,6 +37,7 @@ class Evidence:
         self._begin(-1, float("-inf"))
 
     def _begin(self, chain: int, now: float) -> None:
+        """Forget all conclusions, and start collecting evidence for ``chain``."""
         self.chain, self._since = chain, now
         self._places: dict[int, dict[str, Row]] = {}
         self._verified = dict.fromkeys(self._regions, 0)

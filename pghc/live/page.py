@@ -53,12 +53,14 @@ def create(show: Show, token: str, ending: Callable[[], bool] = lambda: False) -
 
     @app.middleware("http")
     async def guard(request: Request, go_on: Any) -> Response:
+        """Reject a request that `refusal` objects to, and add `HEADERS` to the response either way."""
         found = refusal(request.headers, token, public=request.url.path in STATIC)
         answer = JSONResponse({"error": found[1]}, found[0]) if found else await go_on(request)
         answer.headers.update(HEADERS)
         return answer
 
     def static(name: str, kind: str) -> Callable[[], Response]:
+        """A handler that serves the file ``name`` from memory, with the media type ``kind``."""
         content = script() if name == "live.js" else files("pghc.live").joinpath("static", name).read_bytes()
         return lambda: Response(content, media_type=kind)
 

@@ -20,6 +20,7 @@ def script() -> str:
     parts: dict[str, str] = {}
 
     def add(name: str) -> None:
+        """Add a module to ``parts`` after its dependencies, without its import and export syntax."""
         text = _STATIC.joinpath(name).read_text(encoding="utf-8")
         for constant, imported in _IMPORT.findall(text):
             if imported.endswith(".json"):

@@ -66,6 +66,7 @@ def _start_or_stop_observer(watched: _SharedShow) -> None:
 
 
 def _leave(cluster: tuple[object, ...], user: Show) -> None:
+    """Remove one user of the cluster's shared observer, and close the observer after the last user."""
     with _lock:
         watched = _watched.get(cluster)
         if watched is None:

@@ -81,6 +81,7 @@ class Watch(anywidget.AnyWidget):
             thread.join(timeout=2)
 
     def _deliver(self) -> None:
+        """Keep sending the stream's new events to the widget's views, until stopped or no view is left."""
         number: int | None = None
         while not self._ended.wait(PACE) and self._thread is threading.current_thread():
             if not self._presence.has_view():

@@ -24,6 +24,7 @@ class Worker:
         future: Future[Result] = Future()
 
         def report() -> None:
+            """Do the work, and store its result or exception in the future."""
             try:
                 future.set_result(work())
             except BaseException as error:

@@ -161,11 +161,13 @@ class Base(Closing):
         self._joined = chain
 
     def _decide(self, view: View, chain: int, proposed: str, timeout: float) -> str:
+        """The chain's ordering as decided in ZooKeeper, which is ``proposed`` if there was no decision before."""
         if self._has_sequencer:
             return self.sequencer.ordering(chain, proposed, timeout)
         return connect_and_decide(view, chain, proposed, timeout)
 
     def _join_current(self, timeout: float) -> None:
+        """Make sure that the primary's current chain has this writer's ordering."""
         deadline = time.monotonic() + timeout
         chain = self.store.cursor(timeout).chain
         self.join(self.view, chain, remaining(deadline))

@@ -143,6 +143,8 @@ class GroupCommit(Queued, ABC):
 
 @runtime_checkable
 class _Completes(Protocol):
+    """A writer with the optional method ``complete``, which inserts the missing rows of a stalled region."""
+
     def complete(self, first: int, entries: Sequence[Entry]) -> None: ...
 
 

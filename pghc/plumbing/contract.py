@@ -45,6 +45,8 @@ def adapt_overrides(subclass: type, *methods: Callable[..., Any]) -> None:
 
 
 def _pass_first_arguments(count: int, override: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap ``override`` so that it gets only the first ``count`` positional arguments, and all keyword arguments."""
+
     @wraps(override)
     def call(*arguments: Any, **options: Any) -> Any:
         return override(*arguments[:count], **options)
@@ -53,6 +55,7 @@ def _pass_first_arguments(count: int, override: Callable[..., Any]) -> Callable[
 
 
 def _has_part(kind: Any, part: str) -> bool:
+    """Whether a writer's class or factory function provides this member of the `Writer` contract."""
     if part == "__init__":
         return _accepts(kind, "view", "step")
     if not isinstance(kind, type):  # a function that makes the writer

@@ -83,6 +83,7 @@ class Housekeeping:
         self._primary = Reader(self._store.view, term.node, connections=1)
 
     def _turn(self) -> None:
+        """Read the primary's progress and maintain the log. Skips most maintenance while nothing changes."""
         skips = self._skips
         self._skips = 0  # after an error, the next turn is not skipped
         term = self._log.term()

@@ -31,6 +31,7 @@ def decide(client: Client, chain: int, proposed: str, timeout: float) -> str:
     path = f"{CHAINS}/{chain:020d}"
 
     def decided() -> str:
+        """The chain's ordering as stored on the connected server, or an empty string if there is none."""
         with suppress(zk.NoNodeError):
             data: bytes = client.get_async(path).get(timeout=remaining(deadline))[0]
             return data.decode()

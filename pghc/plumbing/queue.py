@@ -127,6 +127,7 @@ class Queued(Base):
         self._keep_house(stalled)
 
     def _keep_house(self, stalled: Callable[[int], None]) -> None:
+        """Start the log's `Housekeeping` thread, which ends when the writer closes."""
         hear = partial(self.hear, "housekeeping")
         housekeeping = Housekeeping(self.store, self.sequencer, hear, stalled)
         self._resources.callback(housekeeping.close)
@@ -379,10 +380,12 @@ class Queued(Base):
             self._check_conditions(deadline)
 
     def _check_conditions(self, deadline: float) -> None:
+        """Call each condition from `add_condition`. A condition raises an error to refuse the batch."""
         for condition in self._conditions:
             condition(remaining(deadline))
 
     def _join_current(self, timeout: float) -> None:
+        """Make sure that the current chain has this writer's ordering, using a recent cursor if possible."""
         cached = self.store.heard(RECENT_SECONDS)
         if cached:
             with suppress(WrongKind):  # it may concern a chain that has ended

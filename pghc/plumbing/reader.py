@@ -335,6 +335,7 @@ class Primary(Reader):
         return super().options(node) | {"target_session_attrs": "read-write"}
 
     def _suspect(self) -> None:
+        """Look up the current primary in a thread, unless a watch or another lookup already does so."""
         if self._follower is None and self._looking.acquire(blocking=False):
             threading.Thread(
                 target=self._look_up_primary, name=f"look for {self.region}'s primary", daemon=True

@@ -578,6 +578,7 @@ class Sequencer(Closing):
         )
 
     def _on_state(self, state: str) -> None:
+        """Record whether ZooKeeper is connected or the session is lost, and wake the waiting threads."""
         if state == KazooState.CONNECTED:
             self._connected.set()
         else:
@@ -587,6 +588,7 @@ class Sequencer(Closing):
         self._wake()
 
     def _wake(self, _event: object = None) -> None:
+        """Make the threads that wait for new entries check the log again."""
         self._changed.set()
 
     def _deadline(self, timeout: float | None) -> float:

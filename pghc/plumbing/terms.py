@@ -91,6 +91,7 @@ class Follower:
         self._watch_term()
 
     def _on_state(self, state: str) -> None:
+        """Read and watch the term again after each reconnection."""
         if state == KazooState.CONNECTED:  # a watch may have been lost with the connection
             self._watch_term()
 
@@ -99,6 +100,7 @@ class Follower:
             self._client.get_async(self._path, watch=self._watch_term).rawlink(self._on_answer)
 
     def _on_answer(self, answer: IAsyncResult) -> None:
+        """Pass the term that ZooKeeper returned to ``changed``. Ignores a failed read."""
         if answer.exception is None:
             self._changed(_decode_term(answer.get_nowait()))
 

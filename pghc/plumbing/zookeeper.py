@@ -143,6 +143,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
         return host, port
 
     def _call(self, request: Any, async_object: Any) -> bool | None:
+        """Queue a request, or fail it with `ConnectionLoss` if too many already wait for a connection."""
         if self.client_state == KeeperState.CONNECTING and len(self._queue) >= MAX_QUEUED_REQUESTS:
             async_object.set_exception(zk.ConnectionLoss())
             return False

@@ -104,6 +104,7 @@ def _judge_deleted_tail(now: Reader) -> Verdict | None:
 
 
 def _verdict(now: Reader, anchor: int, count: int, offends: bool) -> Verdict:
+    """The verdict on one server's chain. If the database found an anomaly, verifies the rows after ``anchor``."""
     if not count:
         return Verdict(None, "the chain is empty, there is nothing to verify", checked={"entries": 0, "links": 0})
     if not offends:

@@ -79,6 +79,7 @@ class _EventChecker:
         self._node_ids: set[str] = set()
 
     def hear(self, events: Iterable[Event]) -> None:
+        """Record and check each event. Raises `BadInput` if a process's events are not in order of time."""
         sessions, appends = self._heard.sessions, self._heard.appends
         index, opened, invoked = appends.index, appends.open, appends.invoked
         for event in events:
@@ -194,6 +195,7 @@ class _EventChecker:
         return True
 
     def _keep_rival(self, row: Row) -> None:
+        """Remember a row that claims the same number as a different, known row."""
         rivals = self._heard.rivals.setdefault(row.zk_id, [])
         if row not in rivals:
             rivals.append(row)
@@ -243,6 +245,7 @@ class _EventChecker:
     # The chains at the end
 
     def _take_final(self, event: Event) -> None:
+        """Add the rows and requests of a ``final`` event to the chain of its server."""
         if not isinstance(event.value, Final):
             raise BadInput(f"the final of {event.region} at {event.time} has no rows")
         key = event.region, event.node

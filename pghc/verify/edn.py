@@ -23,6 +23,7 @@ def to_edn(events: Iterable[Event], out: StrPath | IO[str]) -> None:
         processes = index = 0
 
         def put(event: Event, kind: str, process: int, value: Any) -> None:
+            """Write the event as one line of EDN, with the next index."""
             nonlocal index
             fields: dict[str, Any] = {
                 "index": index,

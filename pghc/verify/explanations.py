@@ -32,9 +32,11 @@ class Explanations:
         return list(self.appends.index)[number]
 
     def _process(self, number: int) -> str:
+        """The name of the process to which append ``number`` was acknowledged."""
         return list(self.appends.who)[self.appends.told[number]][0]
 
     def _asker(self, number: int) -> str:
+        """The name of the process that invoked append ``number``."""
         return list(self.appends.who)[self.appends.asker[number]][0]
 
     def _where(self, number: int, zk_id: int) -> str:
@@ -59,6 +61,7 @@ class Explanations:
         """Explain a fork: the entries that claim one place, and where each was seen."""
 
         def said(row: Row) -> str:
+            """Name the row and where it was seen: in an acknowledgement, in final chains, or in a read."""
             number = self._first_acknowledged_with(row)
             words = [f"acknowledged to {self._process(number)}"] if number >= 0 else []
             words += [f"in the chain of {', '.join(holders)}"] if (holders := self.heard.holders(row)) else []

@@ -80,6 +80,7 @@ def json_values(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, bytes
 
 
 def _elements(number: int, text: bytes) -> Iterator[tuple[int, bytes]]:
+    """Yield each element of a JSON array with its line number. Any other text is yielded whole."""
     try:
         elements = _split(text) if text.lstrip().startswith(b"[") else None
     except (DecodeError, UnicodeDecodeError, RecursionError):

@@ -163,6 +163,7 @@ class Walk:
 
 
 def _follows(row: Row, before: Iterable[Row]) -> bool:
+    """Whether the row's hash follows from the hash of any row in ``before``."""
     return any(link(row[0], row[1], one[2]) == row[2] for one in before)
 
 

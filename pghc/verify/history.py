@@ -227,6 +227,7 @@ def parse(line: str | bytes, source: str = "history") -> Event:
 
 
 def _refusal(line: str | bytes, source: str, error: Exception) -> BadInput:
+    """The error that explains why a line cannot be decoded as an event, with a remedy."""
     if isinstance(error, ValidationError):
         try:
             _decode_any(line)  # an array with a trailing comma is first of all not JSON
@@ -299,6 +300,7 @@ _SHAPES = {
 
 
 def _rows(value: Iterable[_RowJson], raw: Raw) -> tuple[Row, ...]:
+    """Convert decoded JSON rows to `Row` tuples with lowercase hashes."""
     text = bytes(raw)
     if any(letter in text for letter in _CAPITALS):  # faster than a look at each hash
         return tuple(Row(row.zk_id, row.node_id, row.hash.lower()) for row in value)

@@ -135,6 +135,7 @@ class Judgement:
             below = row
 
     def _find_shared(self, order: list[int]) -> None:
+        """Report different appends that were acknowledged with the same row."""
         for zk_id, group in groupby(order, self._appends.zk_id.__getitem__):
             first: dict[Row, int] = {}
             for number in group:
@@ -255,6 +256,7 @@ class Judgement:
                 self._findings.add("lost", zk_id, partial(self._explain.unwritten, chain, number, zk_id))
 
     def _find_mismatched(self, chain: RegionChain, table: Requests, first: dict[int, int], order: list[int]) -> None:
+        """Report appends whose acknowledged entry contradicts the server's table of requests."""
         heard, where = self._heard, dict[int, set[int]]()
         for number in order:
             zk_id = self._appends.zk_id[number]

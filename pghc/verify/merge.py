@@ -43,6 +43,7 @@ def ordered(path: StrPath) -> Iterator[Path]:
 
 
 def _in_order(path: StrPath) -> bool:
+    """Whether the file's events are all readable and sorted by time."""
     try:
         for _ in _read_timed_lines(path):
             pass

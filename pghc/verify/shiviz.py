@@ -33,6 +33,7 @@ def to_shiviz(events: Iterable[Event], out: StrPath | IO[str]) -> None:
                 rows_at.setdefault(row.zk_id, {})[row] = None
 
     def before(row: Row) -> Row | None:
+        """The known row from whose hash this row's hash follows, or None."""
         candidates = rows_at.get(row.zk_id - 1, ())
         return next((one for one in candidates if link(row.zk_id, row.node_id, one.hash) == row.hash), None)
 

@@ -47,6 +47,7 @@ class ChainBeginner:
             ) from error
 
     def _begin(self, views: Sequence[View]) -> tuple[int, int]:
+        """Begin a chain, retrying until closed. Returns the start and end times in monotonic nanoseconds."""
         started = time.monotonic_ns()
         while True:
             try:

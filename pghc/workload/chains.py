@@ -55,6 +55,7 @@ def _begin(
     sequencer: Sequencer,
     changed: Sequence[schema_drift.Changes] = (),
 ) -> None:
+    """Begin a chain in the log, then in every region. Raises `Indefinite` if the work may be half done."""
     try:
         position = sequencer.begin_chain(after)
     except Indefinite as error:
@@ -77,6 +78,7 @@ def _begin(
 
 
 def _look_at_all(views: Sequence[View], timeout: float) -> list[tuple[View, int]]:
+    """For each region, a view with its current primary, and the log position that this primary has settled."""
     return in_parallel(lambda view: _look(view, timeout), views)
 
 
@@ -193,6 +195,7 @@ def _have_same_chain(states: Sequence[State | None]) -> bool:
 
 
 def _farther(reached: _HighestProgress, state: State | None) -> _HighestProgress:
+    """The greater of the progress so far and the progress in ``state``."""
     if state is None:
         return reached
     now = _ChainState(*state)
@@ -222,6 +225,7 @@ class _WatchedPrimary:
         self.end: str | None = None
 
     def look(self) -> State | None:
+        """Read, store and return the primary's state, which is None if the read fails."""
         try:
             cursor = self.reader.cursor()
             above = "select count(*)::int from public.chain where zk_id > %s"

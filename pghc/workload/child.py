@@ -105,10 +105,12 @@ class _Child:
             threading.__excepthook__(problem)
 
     def _step(self, name: str) -> None:
+        """Record that the writer has reached a step, and trigger a fault that waits for that step."""
         self._activity.step(name)
         self._faults.step(name)
 
     def _say(self, word: str) -> None:
+        """Send a status message such as "ready" to the parent process."""
         self._channel.send({"word": word})
 
     def _report_progress(self, clients: RegionClients) -> None:

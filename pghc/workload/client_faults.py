@@ -78,6 +78,7 @@ class ClientFaults:
                 self._say(f"over {name}")
 
     def _take(self, step: str) -> Fault | None:
+        """Remove and return the first fault that waits for this step, or None."""
         with self._lock:
             fault = next((each for each in self._waiting if each.step == step), None)
             if fault:
@@ -117,5 +118,6 @@ def _seconds_on_its_way(view: View) -> float:
 
 
 def _hang_up() -> None:
+    """Shut the TCP connection of every open ZooKeeper client in this process."""
     for client in open_clients():
         client.hang_up()

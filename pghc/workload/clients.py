@@ -264,6 +264,7 @@ class Pipeline:
             future.add_done_callback(self._finish_group)
 
     def _give_up_late(self) -> None:
+        """Give up the pending groups of appends that are older than the job's timeout."""
         late = time.monotonic() - self.job.timeout
         with self.clients.lock:
             given_up = list(takewhile(lambda future: self.pending[future][0] < late, self.pending))

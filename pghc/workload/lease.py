@@ -217,6 +217,7 @@ class Lease(Closing):
         return send(*arguments).get(timeout=self._timeout)
 
     def _on_state(self, state: str) -> None:
+        """Mark the lease as lost when its ZooKeeper session ends."""
         if state == KazooState.LOST:
             self.lost.set()
 
@@ -301,6 +302,7 @@ class Users(Closing):
         self._client.end()
 
     def _watch(self) -> None:
+        """Set a ZooKeeper watch that refreshes the holders whenever a lease is taken or released."""
         with suppress(zk.KazooException):  # closed before the first answer
             self._client.ChildrenWatch(USERS, self._refresh_holders)
 
@@ -326,6 +328,7 @@ class Users(Closing):
 
 
 def _user() -> str:
+    """The login name of this process's user, or the numeric id if the user has no name."""
     try:
         return getpass.getuser()
     except (KeyError, OSError):  # a container's user may have no name

@@ -150,6 +150,7 @@ class _ClientProcess:
         channel.send(job)  # through a pipe, because a list of processes shows arguments
 
     def go(self) -> None:
+        """Tell the child to start its clients, and note the time."""
         self.began = time.monotonic()
         self.tell("go")
 

@@ -108,6 +108,7 @@ def run(
 
 
 def _check(plan: Settings, patience: float, *, own: bool) -> None:
+    """Raise `BadInput` if a setting is out of range. ``own``: the caller supplies the writer."""
     clients = plan["clients"]
     seconds = plan["seconds"]
     reads = plan["reads"]
@@ -202,6 +203,7 @@ def _result(
     ended: float,
     behind: dict[str, str],
 ) -> Run:
+    """Combine the counts, errors and latencies of all groups of clients into one `Run`."""
     latencies = {region: array("d") for region, _ in results}
     acknowledged = dict.fromkeys(latencies, 0)
     late = dict.fromkeys(latencies, 0)

@@ -155,6 +155,7 @@ class Broadcast(Queued):
         return end
 
     def _wait_beyond(self, cursor: Cursor, timeout: float) -> int:
+        """Wait for log entries after the cursor. Returns a position to read up to, or the cursor's if none came."""
         wait = partial(self.log.wait_beyond, cursor.position, timeout)
         return self.unless_moved(cursor, wait, cursor.position)
 

@@ -104,6 +104,7 @@ def _possible_cases() -> Iterator[DeliveryCase]:
 
 
 def _in_order(counts: dict[str, int]) -> dict[str, int]:
+    """The same counts, with their keys in the order of `REGIONS`."""
     return {region: counts[region] for region in REGIONS}
 
 
@@ -119,6 +120,7 @@ def _delivers(connection: Connection, case: DeliveryCase) -> bool:
 
 
 def _judge(case: DeliveryCase, *, delivers: bool) -> None:
+    """Raise `Wrong` if the condition delivers a write that lacks a cause, or holds back a write that lacks none."""
     if delivers != bool(case.missing):
         return
     what = (
@@ -134,6 +136,7 @@ def _judge(case: DeliveryCase, *, delivers: bool) -> None:
 
 
 def _refusal(error: psycopg.Error) -> str:
+    """The message for a condition that Postgres refuses, with a hint for that kind of error."""
     said = f"Postgres refuses your condition: {error.diag.message_primary}."
     if isinstance(error, psycopg.errors.UndefinedColumn | psycopg.errors.UndefinedTable):
         return f"{said} The columns `region` and `writes` exist only inside a query on the table `clock`."

@@ -90,6 +90,7 @@ def _prepare_write(db: Database, answer: Write, entry: Row) -> Callable[[], obje
 
 
 def _body(entry: Row) -> str:
+    """The text of the comment that must be committed with this entry."""
     return f"That's comment {entry.zk_id}."
 
 

@@ -97,6 +97,7 @@ class _Bank:
 
     @property
     def trial(self) -> CheckCase:
+        """The case of the current scene."""
         return self._scenes[-1].trial
 
     def rows(self) -> list[str]:
@@ -126,6 +127,7 @@ class _Bank:
         rivals: list[Future[object]] = []
 
         def overtake(_call: str) -> None:
+            """Let the rival make a new payment first, unless its previous payment still runs."""
             if all(each.done() for each in rivals):  # otherwise it waits for a lock
                 rivals.append(in_thread(self._prepare_payment(rival, f"quick{len(rivals)}")))
                 ends_within(rivals[-1], OVERTAKING_SECONDS)
@@ -141,6 +143,7 @@ class _Bank:
         self._examine()
 
     def pay_with_loss(self, payer: str, interruption: Interruption) -> None:
+        """Make a payment that loses a message at ``interruption``, then check the table."""
         self._begin("a payment loses a message", self._primary)
         running = self.trial.interrupt(self._primary, interruption, self._prepare_payment(self._primary, payer))
         self.trial.resume(self._primary, running)
@@ -161,6 +164,7 @@ class _Bank:
         self.restore()
 
     def restore(self) -> None:
+        """Run the reader's ``restore`` on the current primary, then check the table."""
         self.trial.note(f"Your restore runs, with the ZooKeeper server of {self._primary.region}.")
         changes_before = self._primary.changes
         self.trial.call(partial(self._restore, self._primary.connection, self._primary.zk))
@@ -168,6 +172,7 @@ class _Bank:
         self._examine()
 
     def _begin(self, description: str, *clients: Client) -> None:
+        """Start a new scene with these clients."""
         self._scenes.append(_Scene(CheckCase(description, clients)))
 
     def _prepare_payment(self, client: Client, payer: str) -> Work:

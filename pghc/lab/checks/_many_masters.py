@@ -125,12 +125,14 @@ def _run_explore(schema: str, transactions: Mapping[str, str], ordered: Collecti
 
 
 def _story(case: Case) -> str:
+    """The run that shows the case to be unsafe, or a sentence on why no run can show its safety."""
     if case.story:
         return f"\n{case.story}"
     return f"Chance decides what {' + '.join(case.transactions)} does, so no run can show that it is safe."
 
 
 def _advice(case: Case, ordered: Collection[str]) -> str:
+    """A hint on why ordering the transactions in ``ordered`` leaves this case unsafe."""
     if {*case.transactions} <= {*ordered}:
         return "Order does not repair this. Change the SQL."
     if inside := [name for name in case.transactions if name in ordered]:

@@ -53,6 +53,7 @@ def independent_writer(lab: Lab, append: Append) -> str:
             return append(client.connection, client.zk, client.region, request)
 
         def examine(client: Client, request: str, number: int) -> None:
+            """Raise `Wrong` unless there is one chain, and the client's region has the entry that was returned."""
             _demand_one_chain(db)
             _demand_entry(db, client.region, number, asked_in[request])
 
@@ -120,6 +121,7 @@ def _demand_one_chain(db: Database) -> None:
 
 
 def _demand_entry(db: Database, region: str, number: int, asked_in: set[str]) -> None:
+    """Raise `Wrong` unless the region has entry ``number``, and that entry names a region in ``asked_in``."""
     found = db[region].execute("select node_id from chain where zk_id = %s", [number]).fetchone()
     if not found:
         raise Wrong(f"You returned {number} in {region}, but its primary does not have that entry.")

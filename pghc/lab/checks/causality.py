@@ -41,10 +41,12 @@ def visible(visible: Callable[[list[Comment]], Iterable[str]]) -> str:
 
 
 def _comments(arrived: Sequence[str]) -> list[Comment]:
+    """The comments with these ids, in the form that the reader's function takes."""
     return [{"id": name, "reply_to": _REPLY_TO[name]} for name in arrived]
 
 
 def _mistake(arrived: Sequence[str], shown: list[str]) -> str | None:
+    """A sentence on the first comment that is wrongly shown, hidden or placed, or None if all are right."""
     for name in shown:
         if name not in arrived:
             return f"You show {name!r}, which has not arrived."

@@ -52,6 +52,7 @@ def append_in_turn(db: Database, answer: Callable[[str], object], regions: Seque
 
 
 def _mistake(new: Sequence[Row], expected: Row, previous: str) -> str:
+    """How the new rows differ from the one expected entry, or an empty string if they match."""
     if len(new) != 1:
         return f"you committed {len(new)} entries instead of one"
     [row] = new

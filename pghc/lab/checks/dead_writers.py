@@ -174,6 +174,7 @@ def _wait_until_blocked(holder: Connection, waiter: Connection, running: Future[
 
 
 def _result(running: Future[T], story: str) -> T:
+    """The result of the reader's call. Raises `Wrong`, beginning with ``story``, if the call hangs or fails."""
     if not ends_within(running, ANSWER_SECONDS):
         raise Wrong(f"{story} Your function did not return within {ANSWER_SECONDS:g} s.")
     if error := running.exception():

@@ -167,6 +167,7 @@ def may_deliver(lab: Lab, condition: str) -> str:
 
 
 def _delivers(connection: Connection, function: str, there: list[int], number: int) -> bool:
+    """Whether the reader's ``may_deliver`` accepts entry ``number`` when the chain has the entries ``there``."""
     with connection.transaction(force_rollback=True):
         connection.execute("set local statement_timeout = '10s'")
         connection.execute("insert into chain select unnest(%s::bigint[]), 'us-east', ''", [there])

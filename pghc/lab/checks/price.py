@@ -47,4 +47,5 @@ def least_latency(least_ms: Callable[[str, str, Sequence[str], Callable[[str, st
 
 
 def _delay(a: str, b: str) -> float:
+    """The one-way delay between two regions, in milliseconds."""
     return 0.0 if a == b else ONE_WAY_MS.get((a, b)) or ONE_WAY_MS[b, a]

@@ -70,6 +70,7 @@ class Trial:
         reads: list[tuple[str, list[int], str]] = []  # the server, the page, and the position of the newest comment
 
         def page(connection: Connection) -> list[int]:
+            """Post a comment, then return the comment ids on this server and record the read."""
             newest = self.post()
             ids = [number for (number,) in connection.execute("select id from comment order by id")]
             reads.append((names[connection], ids, newest))
@@ -96,6 +97,7 @@ class Trial:
             raise Wrong(f"{given}, you return {position}, which is beyond the end of the log. No replica can reach it.")
 
     def _at_least(self, position: object, other: object) -> bool:
+        """Whether the LSN ``position`` is at or after ``other``. Raises `Wrong` if ``position`` is not an LSN."""
         comparison = "select %s::pg_lsn >= %s::pg_lsn"
         try:
             return bool(value(self.db[self.view.primary()], comparison, str(position), str(other)))

@@ -58,6 +58,7 @@ class _DeliveryRun:
         self._first_arrival = self._moments.index(min(received)) if received else len(self._moments)
 
     def finding(self) -> str:
+        """The run's result for its title: a write before its cause, undelivered writes, or neither."""
         if self.early:
             return f"“{self.early[0].label}” is delivered before its cause"
         if missing := len(self._writes) - len(self.delivered):
@@ -106,6 +107,7 @@ class _DeliveryRun:
         axes.set_axis_off()
 
     def _draw_way(self, axes: Axes, message: Message, sent: Point) -> None:
+        """Draw a write's arrow to the reading region, and a bar for any time that the write was held back."""
         colour, width = (RED, 2.2) if message in self.early else (self._colour(message), 1.1)
         arrived = delivered = self._point(self._reader, message.seen[self._reader])
         if message.label in self._held:

@@ -136,6 +136,7 @@ def _links(
 
 
 def _link(start: Position, end: Position, tree_width: float) -> Link:
+    """A straight link between adjacent columns, or otherwise an arc."""
     length = end.x - start.x
     if length == 1:
         return Link(start, end, bend=None)
@@ -156,6 +157,7 @@ def _heading(graph: nx.DiGraph[Row], forks: Mapping[int, int], strays: Sequence[
 
 
 def _why_stray(graph: nx.DiGraph[Row], row: Row) -> str:
+    """Why the chain breaks at this row: the row skips its predecessor, or its hash follows from no entry."""
     if graph.in_degree(row) or _follows_root(row):
         return "its writer had not seen the entry before it"
     return "its hash follows from no earlier entry"

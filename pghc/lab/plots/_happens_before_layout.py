@@ -99,6 +99,7 @@ def _has_arrow_above(graph: nx.DiGraph[str], name: str, positions: Mapping[str, 
 
 
 def _wrong_order(start: Position, end: Position) -> WrongOrder:
+    """The mark between two wrongly ordered events, with its cross halfway."""
     middle = Position((start.x + end.x) / 2, (start.y + end.y) / 2)
     return WrongOrder(start, end, cross=middle)
 

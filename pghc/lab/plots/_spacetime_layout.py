@@ -274,13 +274,16 @@ class _Placer:
         return None
 
     def _on_region(self, region: str, moment: float) -> Position:
+        """The position of ``moment`` on the region's lane."""
         return Position(moment - self._start, self.heights[region])
 
     def _on_log(self, moment: float) -> Position:
+        """The position of ``moment`` on the log's lane."""
         return Position(moment - self._start, LOG_HEIGHT)
 
 
 def _fate(message: Message, region: str, waits: Times) -> Fate:
+    """The outcome of a write in a region: seen, waiting behind a refused write, refused, or never seen."""
     if region in message.seen:
         return Fate.SEEN
     if (message.label, region) in waits:

@@ -36,6 +36,7 @@ def comeback(
     """
 
     def at(when: float) -> float:
+        """Convert a time in milliseconds to seconds since the loss of the primary."""
         return (when - lost) / 1000
 
     colour = COLOURS[list(regions).index(region) % len(COLOURS)]

@@ -78,6 +78,7 @@ def _draw_dots(axes: Axes, rungs: Sequence[Rung]) -> None:
 
 
 def _comparison(rungs: Sequence[Rung]) -> str:
+    """A heading that compares the fastest valid writer with the slowest valid one."""
     right = [rung for rung in rungs if rung.valid and rung.rate > 0]
     if not right:
         return "No writer is valid"
@@ -89,4 +90,5 @@ def _comparison(rungs: Sequence[Rung]) -> str:
 
 
 def _in_words(rungs: Sequence[Rung]) -> str:
+    """Each writer's rate and verdict, for the figure's description."""
     return "; ".join(f"{r.name} {r.rate:,.1f} per second, {'valid' if r.valid else 'not valid'}" for r in rungs)

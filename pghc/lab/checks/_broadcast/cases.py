@@ -128,10 +128,12 @@ class _BroadcastCases:
         run.deliver(self._near, self._home)
 
     def unlucky_sender(self) -> None:
+        """One broadcast loses many requests in a row. Then a rival overtakes another broadcast repeatedly."""
         run = self._begin("a sender fails many times in a row")
         rivals: list[RunningCall] = []
 
         def overtake(_call: str) -> None:
+            """Let the rival broadcast a new payment first, unless its previous broadcast still runs."""
             if all(rival.future.done() for rival in rivals):  # otherwise it waits for the sender
                 rivals.append(run.begin_broadcast(self._rival, Payment(f"gift-{len(rivals)}", "+ 1")))
                 ends_within(rivals[-1].future, OVERTAKING_SECONDS)
@@ -162,6 +164,7 @@ class _BroadcastCases:
         run.deliver(self._home, self._near)
 
     def overtaken_sender(self, interruption: Interruption) -> None:
+        """Pause a sender while another client broadcasts and delivers a new payment and the sender's own."""
         run = self._begin("a sender is paused, and others overtake it")
         self._home.interruption = interruption
         sender = run.begin_broadcast(self._home, RENT)
@@ -198,6 +201,7 @@ class _BroadcastCases:
                 self._overtake(run, first, interruption)
 
     def long_log(self) -> None:
+        """Broadcast twelve payments and retry the first. One region delivers after each, another only at the end."""
         run = self._begin("the regions deliver a long log at different times, and a retry comes late")
         gifts = [Payment(f"gift-{number}", f"+ {number}") for number in range(12, 0, -1)]
         for gift in gifts:
@@ -263,6 +267,7 @@ class _BroadcastCases:
         return False
 
     def _resume(self, run: BroadcastRun, call: RunningCall, interruption: Interruption) -> None:
+        """Let a paused call continue, and wait for its end."""
         run.note(f"{call.who} continues.")
         interruption.resumed.set()
         run.finish(call)

@@ -46,6 +46,8 @@ class _Deliverer(NamedTuple):
 
 
 class _StoryLine(NamedTuple):
+    """One step in the description of a run."""
+
     text: str
     deliverer: _Deliverer | None  # for a call within ``deliver``
 
@@ -68,6 +70,7 @@ class BroadcastRun:
         return replace(self, description=description, lines=list(self.lines))
 
     def note(self, text: str, deliverer: _Deliverer | None = None) -> None:
+        """Add a step to the description of the run."""
         self.lines.append(_StoryLine(text, deliverer))
 
     def broadcast(self, client: Client, *payments: Payment) -> None:
@@ -156,6 +159,8 @@ class BroadcastRun:
             raise self._wrong(f"{broken}.", broken.regions)
 
     def _begin(self, who: str, client: Client, attempt: Callable[[], None]) -> RunningCall:
+        """Start ``attempt`` in a thread, with up to `ATTEMPTS` tries after errors of ZooKeeper or Postgres."""
+
         def attempt_and_retry() -> None:
             failed_at_lines: list[int] = []
             while True:

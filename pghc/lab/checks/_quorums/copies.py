@@ -22,6 +22,8 @@ class WrongRead(BaseException):
 
 
 class _StatementEffect(NamedTuple):
+    """The register's row after a statement, and the first row that the statement returned."""
+
     row: Row
     answer: Row | None
 
@@ -50,6 +52,7 @@ class RegisterCopies:
         return answer
 
     def _ask_postgres(self, row: Row, statement: str, values: Any) -> _StatementEffect:
+        """The effect of the statement on a register that holds ``row``, in a transaction that is rolled back."""
         with self._connection.transaction(force_rollback=True):
             self._connection.execute("insert into register values (%s, %s, %s)", row)
             cursor = self._connection.execute(statement.encode(), values or None)

@@ -109,6 +109,7 @@ def _right_history(chance: Random, length: int) -> list[Call]:
 
 
 def _with_whole_times(calls: list[Call]) -> list[Call]:
+    """The calls with each finite time replaced by its rank: 1, 2, 3 and so on."""
     times = sorted({call.start for call in calls} | {call.end for call in calls})
     ranks: dict[float, float] = {time: rank for rank, time in enumerate(times, 1)}
     ranks[math.inf] = math.inf

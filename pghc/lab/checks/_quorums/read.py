@@ -58,6 +58,7 @@ def _shrink_failure(servers: RegisterCopies, read: Read, schedule: list[Register
 
 
 def _wrong(failure: str, run: RegisterRun) -> Wrong:
+    """The error for a failed run, with its steps, and with a figure if its history is wrong."""
     picture = histories({"The calls of this run": run.history}) if run.history_is_wrong else None
     wrong = Wrong(with_steps(failure, run.sentences), picture)
     wrong.__cause__ = run.exception  # for %debug

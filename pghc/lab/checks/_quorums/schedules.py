@@ -120,6 +120,7 @@ class RegisterRun:
         return linearization(self.history) is None
 
     def _take(self, step: RegisterStep) -> None:
+        """Play one step of the schedule, if possible: begin a write, deliver a write to a server, or read."""
         if step.kind == "write" and self._writers:
             self._begin_write(step.servers, step.value)
         elif step.kind == "arrive" and self._unfinished:
@@ -149,6 +150,7 @@ class RegisterRun:
 
     def _read(self, read: _PendingRead) -> None:
         def quorum(statement: str | bytes | sql.Composable, values: Any = ()) -> list[Row | None]:
+            """Run a statement of the reader's read on a quorum, and return the servers' answers."""
             if isinstance(statement, sql.Composable):
                 statement = statement.as_string()
             if isinstance(statement, bytes):

@@ -61,6 +61,7 @@ def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None
     trial = RunPlayer(range(runs) if seed is None else [seed], sizes, reads, without)
 
     def examine(server: type) -> str:
+        """Simulate the server class under this stage's rules. Returns the success message, or raises `Wrong`."""
         with trial.stopping_endless([server], None):
             layout = layout_of(server)
             rules: list[Any] = [partial(Invariants, layout)]
@@ -75,6 +76,7 @@ def raft_project(server: type, stage: str, *, runs: int = RUNS, seed: int | None
 
 
 def _demand_attributes(layout: Layout, stage: str) -> None:
+    """Raise `Wrong` if the server lacks an attribute that an invariant of this stage needs."""
     for invariant, attribute in unchecked_invariants(layout).items():
         if stage != "election" or invariant == VOTES:
             new_case()
@@ -93,6 +95,7 @@ class _ShortLogs(RunRule):
     """Demands that no log keeps more than `LONGEST_LOG` entries."""
 
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
+        """Raise `Broken` if the server's log holds more than `LONGEST_LOG` entries."""
         if (length := len(state.log) - state.dropped) > LONGEST_LOG:
             why = "although each request was committed before the next one came"
             raise Broken("A log keeps growing", f"{name} has {length} entries, {why}. It may have {LONGEST_LOG}")
@@ -102,6 +105,7 @@ class _Compacting(RunRule):
     """Demands that no log keeps more than `KEPT_ENTRIES` committed entries."""
 
     def after_call(self, name: str, state: ServerState, *, has_sent: bool) -> None:
+        """Raise `Broken` if the server's log holds more than `KEPT_ENTRIES` committed entries."""
         commit, dropped = state.commit, state.dropped
         if commit - dropped > KEPT_ENTRIES:
             detail = f"{name} has commit = {commit} and snapshot_index = {dropped}. They may differ by {KEPT_ENTRIES}"

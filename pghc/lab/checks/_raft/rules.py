@@ -36,6 +36,7 @@ def raft_search(
     leaders = 0
 
     def examine(may_vote: Answer | None, receive: Answer | None, committed: Answer | None) -> str:
+        """Raise `Wrong` if the search loses a committed entry with these rules. Otherwise return its summary."""
         nonlocal leaders
         found = _search_for_loss(wrap_readers_rules(may_vote, receive, committed))
         leaders = found.leaders
@@ -68,6 +69,7 @@ def raft_commit(committed: Answer) -> str:
 
 
 def _check(rules: RaftRules, compare_with_raft: Callable[[RaftRules], None], progress: str) -> str:
+    """Search for a lost entry, then compare the rules with Raft's. Returns the success message, or raises `Wrong`."""
     found = _search_for_loss(rules)
     if not found:
         raise Wrong(found.text, found.picture)
@@ -98,6 +100,7 @@ def _search_for_loss(rules: RaftRules) -> Found:
 
 
 def _moments(searched: LostEntrySearch) -> list[Moment]:
+    """The servers and the committed entries after each step of the run that the search found."""
     moments = []
     earlier: set[object] = set()
     for step, committed, _ in searched.run:

@@ -52,6 +52,7 @@ def raft_simulation(
     trial = RunPlayer(range(runs) if seed is None else [seed], sizes, reads, without=["hurry"])
 
     def examine(server: type, *mutants: type, invariant: Invariant | None) -> str:
+        """Demand that the server passes all runs and that the invariant catches each mutant. Returns a summary."""
         with trial.stopping_endless([server, *mutants], invariant):
             layout = layout_of(server) if strict else WITHOUT_LOG
             rules = [partial(Invariants, layout)] if strict else []

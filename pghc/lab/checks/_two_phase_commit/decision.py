@@ -50,6 +50,7 @@ class _Proposals:
         self._decision: object = None
 
     def in_turn(self, proposal: str) -> None:
+        """Let clients propose ``proposal``, its opposite and ``proposal`` again, one after another."""
         first, second = self._clients[:2]
         self._propose(second, proposal)
         self._propose(self._clients[-1], OPPOSITE[proposal])  # its server has probably not heard of the first yet
@@ -77,6 +78,7 @@ class _Proposals:
         self._judge(client, self._trial.call(self._begin(client, proposal)))
 
     def _judge(self, client: Client, answer: object) -> None:
+        """Raise `Wrong` unless the answer is a proposed decision that agrees with all earlier answers."""
         self._trial.note(f"The client in {client.region} gets {answer!r}.")
         self._trial.end_session(client)
         if answer not in ("commit", "abort"):

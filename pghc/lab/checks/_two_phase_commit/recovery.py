@@ -111,11 +111,13 @@ class _RecoveryCases:
         self._examine()
 
     def _begin(self, description: str) -> None:
+        """Start and count a new case, with no transfers yet."""
         self.count += 1
         self._trial = CheckCase(description, [self._payee, self._payer, self._rival])
         self._transfers = []
 
     def _transfer(self, amount: int, steps: int, fate: str) -> Transfer:
+        """Run the first ``steps`` steps of a new transfer. ``fate`` completes the note "The coordinator ..."."""
         transfer = Transfer(self._db, self._trial, {self._payee.region: amount, self._payer.region: -amount})
         self._transfers.append(transfer)
         transfer.run(steps)
@@ -137,6 +139,7 @@ class _RecoveryCases:
         self._after_recovery(client)
 
     def _after_recovery(self, client: Client) -> None:
+        """End the recovery's session, and raise `Wrong` if a transfer is still in doubt in its region."""
         states = [f"{transfer.id} is {transfer.state(client.region)}" for transfer in self._transfers]
         self._trial.note(f"Your recovery returns. In {client.region}, {', and '.join(states)}.")
         self._trial.end_session(client)
@@ -145,5 +148,6 @@ class _RecoveryCases:
                 raise self._trial.wrong(f"{transfer.id} is still prepared in {client.region}, and keeps its locks.")
 
     def _examine(self) -> None:
+        """Raise `Wrong` unless each transfer is atomic and agrees with the decision that its client was told."""
         for transfer in self._transfers:
             transfer.examine()
