@@ -16,7 +16,8 @@ ON_KIND = {
     "early_kind": ("notebooks/test_0*",),
     "late_kind": ("notebooks/*",),
     "releases_kind": ("released/*",),
-    "image_kind": ("image/*",),
+    "image_kind": ("image/test_image.py*",),
+    "class_kind": ("image/*",),
     "others_kind": ("*",),
 }
 PARTS = [*WITHOUT_KIND, *ON_KIND]

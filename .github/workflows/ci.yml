@@ -106,6 +106,7 @@ jobs:
           - weekly_late_kind
           - weekly_releases_kind
           - weekly_image_kind
+          - weekly_class_kind
           - weekly_others_kind
     steps:
       - uses: actions/checkout@v5
