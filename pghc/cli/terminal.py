@@ -52,7 +52,7 @@ class _Console(Console):
 
 
 def _console(*, stderr: bool = False) -> Console:
-    """A console that is as wide as the terminal, or in a file or a pipe wide enough for every line."""
+    """A console that is as wide as the terminal, or 160 columns wide for a file or a pipe."""
     console = _Console(stderr=stderr, highlight=False, soft_wrap=True)
     if not console.is_terminal:
         console.width = 160

@@ -115,7 +115,7 @@ def _check_present_entry(db: Database, region: str, answer: Wait, number: int, e
 
 
 def _check_missing_entry(db: Database, region: str, answer: Wait) -> float:
-    """Append entry 4 with the reader's wait while entry 3 is held on its link. Returns the seconds of that wait."""
+    """Raise `Wrong` unless the wait for the missing entry 3 raises `TimeoutError` on time. Returns its seconds."""
     new_case("an entry that never arrives")
     what = f"A cut link kept entry 3 from {region}, and the writer of entry 4 had a timeout of {TIMEOUT_SECONDS:g} s"
     began = time.monotonic()

@@ -180,7 +180,7 @@ def _replace_servers(servers: Servers, changes: dict[int, SearchedServer]) -> Se
 
 
 def _permute_servers(servers: Servers) -> Iterator[Servers]:
-    """The same servers under all other names. They have the same future, so only one of them is searched."""
+    """Yield the servers in every order, including this one. The orders are equivalent, so only one is searched."""
     for order in permutations(range(len(servers))):
         renamed = []
         for index in order:
