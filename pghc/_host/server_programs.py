@@ -115,7 +115,7 @@ def find_psql(progress: Progress) -> str:
 
 
 def _servers_user() -> int | None:
-    """The uid that servers run as if this process is root's. None means the current user."""
+    """The servers' uid: `NOBODY` if this process runs as root, otherwise None for the current user."""
     return NOBODY if os.geteuid() == 0 else None
 
 

@@ -49,7 +49,7 @@ class Connection(HttpToolsProtocol):
         self._refuse(400, msg)
 
     def _reset_limits(self) -> None:
-        """Cancel the timeout for a request's head, and reset the count of its bytes."""
+        """Cancel the timeout of the request and its answer, and reset the count of the head's bytes."""
         self._head_bytes = 0
         if self._timer:
             self._timer.cancel()

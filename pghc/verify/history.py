@@ -125,7 +125,7 @@ class Recorder:
         self._write(f"{region}/final", region, "final", "read", None, node, part._replace(more=False))
 
     def unreadable(self, region: str, node: str, error: object, *, alone: bool = True) -> None:
-        """Record that ``node``'s chain could not be read. The verdict is unknown.
+        """Record that ``node``'s chain could not be read. The verdict is unknown unless there is an anomaly.
 
         Call this in place of `final`, or after it has raised.
         """

@@ -549,7 +549,7 @@ class Supervisor:
         writer.close()
 
     async def _wait_for_up(self, work: asyncio.Task[dict[str, Any]], gone: asyncio.Task[bytes]) -> None:
-        """Wait for `up`. A first start is stopped if it fails or if its client disconnects."""
+        """Wait for `up`. A cold start is stopped if it fails or if its client disconnects."""
         cold = self._wan is None
         self._starting = work
         await asyncio.wait([work, gone] if cold else [work], return_when=asyncio.FIRST_COMPLETED)

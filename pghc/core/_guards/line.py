@@ -55,7 +55,7 @@ class WaitingLine:
                 self._give_turn()
 
     def leave(self, place: Place, if_last: Place | None = None) -> None:
-        """Remove ``place`` if it is in line, and pass its turn on. If it was the last one, ``if_last`` joins."""
+        """Remove ``place`` if it is in line, and pass its turn on. If no place is left, ``if_last`` joins."""
         with self.lock:
             if place not in self._places:
                 return

@@ -114,7 +114,7 @@ class WriterSession:
 
     @contextmanager
     def lend(self) -> Iterator[Connection]:
-        """A second object for this connection, which is closed after the block, with its cursors.
+        """A second object for this connection. Only that object and its cursors are closed after the block.
 
         A statement on it would otherwise run in another caller's transaction, or outside the order.
         """
