@@ -184,7 +184,7 @@ def _would_run(tool: Tool, home: Path, file: Path) -> bool:
 
 
 def _order_migrations(tools: Tools) -> list[Migration]:
-    """The files in the order of their tool. They come in the order of their numbers, which most tools use."""
+    """The files in the order in which their tool applies them. ``tools`` must be sorted by the files' numbers."""
     if Tool.FLYWAY in tools.values():
         tools = {file: Tool.FLYWAY if flyway.has_flyway_name(file) else None for file in tools}
     known = {file: tool for file, tool in tools.items() if tool}

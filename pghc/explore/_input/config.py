@@ -62,7 +62,7 @@ class ExploreSettings:
         return any(map(callable, [self.migrate, self.seed, *self.operations.values()]))
 
     def merge_with(self, options: ExploreSettings) -> ExploreSettings:
-        """These settings with the caller's. Names are added, and other values are replaced."""
+        """Add the caller's ``ordered``, ``ignore``, ``operations`` and ``accept``, and override other given values."""
         given = {}
         for setting in fields(ExploreSettings):
             if setting.name in KEYS and (value := getattr(options, setting.name)):

@@ -128,7 +128,7 @@ class Probe(NamedTuple):
 
 @dataclass
 class UnrepeatableWork:
-    """An application's work that no region can repeat. *Stray* means: while no operation ran."""
+    """Observations that may reveal work that no region can repeat. *Stray* means: while no operation ran."""
 
     requests: dict[str, list[Request]] = field(default_factory=dict)
     probes: dict[str, Probe] = field(default_factory=dict)

@@ -58,7 +58,7 @@ class StoryEnding:
         return lines
 
     def in_short(self) -> list[str]:
-        """What is wrong, in one or two lines."""
+        """The finding in one or two lines. Empty if replication stops."""
         if self._finding == "stops":
             return []
         if self._finding == "differ":

@@ -275,7 +275,7 @@ class StartStateSearch:
                 self._add_lead(self._meetings, _StateWalk(states[step - 1], crosser), walk.walker)
 
     def _add_neighbours(self, walk: _StateWalk) -> None:
-        """Add leads for the pairs of the walker with all that can meet it at the walk's start."""
+        """Add a lead for each transaction that can meet the walker, if both write at the walk's start."""
         own, state = self._usage[walk.walker.name], walk.start
         if not state.path or not self._sampler.writes(state, walk.walker):
             return

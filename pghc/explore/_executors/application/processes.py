@@ -117,7 +117,7 @@ class ShellCommand:
         self.forget()
 
     def forget(self) -> None:
-        """Stop tracking a command that has ended, because its process id may soon be another program's."""
+        """Stop tracking the command if its whole process group has ended, because its process id may be reused."""
         try:
             os.killpg(self._popen.pid, 0)
         except OSError:  # no child is left in its group
