@@ -313,14 +313,16 @@ def test_a_run_that_is_interrupted_while_it_begins_has_begun_everywhere(lossy: E
     _, second, _ = views_of(lossy)
     command = [sys.executable, "-m", "pghc", "run", "--seconds", "30", "--dir", str(lossy.directory)]
     with ExitStack() as stack:
-        reader = stack.enter_context(psycopg.connect(**libpq_options(second.conninfo(second.primary()))))
-        reader.execute("select count(*) from public.chain")  # in a transaction, for which the beginning waits
+        # The beginning waits for this lock halfway. It would notice a lock on the chain before it changes anything
+        holder = stack.enter_context(psycopg.connect(**libpq_options(second.conninfo(second.primary(), admin=True))))
+        [name] = holder.execute("select quote_ident(subname) from pg_subscription").fetchone()
+        holder.execute(f"alter subscription {name} enable")
         run = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
         stack.callback(run.kill)
         until("it begins", lambda: not at_work(lossy))
         assert run.poll() is None
         run.send_signal(signal.SIGINT)
-        reader.close()
+        holder.close()
         assert run.wait(60) == 130
     assert at_work(lossy)
     check_nothing_lost(lossy, append_everywhere(lossy))

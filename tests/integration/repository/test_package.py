@@ -244,7 +244,8 @@ def test_the_bench_measures_the_writers_and_what_else_one_would_pick(installed: 
     assert done.returncode == 0, done.stdout + done.stderr
     lines = json.loads(report.read_text())["lines"]
     verdicts = {line["name"]: line["verdict"] for line in lines}
-    assert {*verdicts} == {"pghc.core", "locked", "causal", "broadcast", "one primary", "etcd", "ZooKeeper"}
+    writers = {"pghc.core", "BatchWriter", "locked", "causal", "broadcast"}
+    assert {*verdicts} == {*writers, "one primary", "etcd", "ZooKeeper"}
     assert {*verdicts.values()} <= {"valid", "not measured"}, done.stdout
 
 
