@@ -14,6 +14,7 @@ WITHOUT_KIND = {
 }
 ON_KIND = {
     "early_kind": ("notebooks/test_0*",),
+    "middle_kind": ("notebooks/test_1[0-4]*",),
     "late_kind": ("notebooks/*",),
     "releases_kind": ("released/*",),
     "image_kind": ("image/test_image.py*",),

@@ -103,6 +103,7 @@ jobs:
           - weekly_explore
           - weekly_others
           - weekly_early_kind
+          - weekly_middle_kind
           - weekly_late_kind
           - weekly_releases_kind
           - weekly_image_kind
