@@ -102,7 +102,7 @@ class Indefinite(PghcError):
 
 
 def _users_frames(error: BaseException) -> list[traceback.FrameSummary]:
-    """The frames of the error's traceback that lie in the user's code."""
+    """The frames of the user's code in the error's traceback."""
     frames = traceback.extract_tb(error.__traceback__)
     return [frame for frame in frames if not any(map(Path(frame.filename).is_relative_to, _OURS))]
 

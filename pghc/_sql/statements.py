@@ -154,7 +154,7 @@ def _join_shape(pieces: list[str], last: str) -> str:
 
 
 def _mask_token(token: Token) -> str:
-    """The token as it stands in a shape: spaces for a comment, and underscores for quoted text."""
+    """The token's text for a shape: spaces for a comment, and underscores for quoted text."""
     if token.kind is TokenKind.COMMENT:
         return " " * len(token.text)
     quote = '"' if token.kind is TokenKind.NAME else "'"

@@ -94,7 +94,7 @@ def _needs_context(expression: str) -> bool:
 
 
 def _without_ignored_lines(text: str) -> str:
-    """The text with empty lines in place of those that ``--ignoreLines`` names."""
+    """Empty each line of the text that ``--ignoreLines`` names."""
     while found := _IGNORED_LINES.search(text):
         end = found.end()
         line_count = min(int(found[1]), len(text)) + 1 if found[1] else 0  # its own line, and so many more

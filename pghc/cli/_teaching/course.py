@@ -10,7 +10,7 @@ from pathlib import Path
 
 #: By assignment and file, the digest of the version that was put there last.
 RECORD = ".pghc-course.json"
-#: By assignment and student, the digest of what was marked. The file is empty until marking has succeeded.
+#: By assignment and student, the digest of the marked files. The record is empty until marking has succeeded.
 MARKED = ".pghc-marked"
 CONFIGURATION = """\
 c = get_config()

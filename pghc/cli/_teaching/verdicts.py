@@ -31,7 +31,6 @@ def _is_answer(cell: NotebookNode) -> bool:
 
 
 def _nbgrader_metadata_of(cell: NotebookNode) -> dict[str, str]:
-    """The cell's metadata for nbgrader."""
     return dict(cell.metadata.get("nbgrader", {}))
 
 
@@ -58,7 +57,7 @@ class _TeachersLesson:
 
 
 def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[CellStatement]:
-    """The cell's statements, or only those that define a name if the cell is a check.
+    """The cell's statements. A check's cell gives only its definitions.
 
     Later checks may need the definitions in the cell of a check, but not the check itself.
     """

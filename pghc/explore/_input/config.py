@@ -146,7 +146,7 @@ def _strip_code_fence(text: str) -> str:
 
 
 def _check_misplaced(path: Path, table: str, entries: object) -> None:
-    """Refuse a top-level key that stands below a table's header.
+    """Refuse a top-level key that the user has written below a table's header.
 
     TOML counts a key below ``[operations]`` as an operation, such as a ``seed`` that was added at the file's end.
     """
