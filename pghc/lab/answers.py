@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 import sys
 from collections.abc import Callable
 from itertools import count
@@ -91,6 +92,8 @@ class _Module:
             self._imports.append(f"import {value.__name__}{_alias(value.__name__, name)}")
         elif isinstance(value, str) and "\n" in value and '"' not in value and "\\" not in value:
             self._definitions.append(f'{name} = """{value}"""\n')
+        elif isinstance(value, float) and not math.isfinite(value):  # Python has no literal for these
+            self._definitions.append(f'{name} = float("{value}")\n')
         elif isinstance(value, str | bytes | int | float | None):
             self._definitions.append(f"{name} = {value!r}\n")
         elif isinstance(value, FunctionType) and value.__module__ == "__main__":
