@@ -66,6 +66,7 @@ def test_one_direction_of_a_link_is_changed_and_healed() -> None:
         ("/links/us-east/eu-west", {}),
         ("/links/us-east/eu-west", {"state": "torn"}),
         ("/links/us-east/eu-west", {"delay_ms": -1}),
+        ("/links/us-east/eu-west", {"delay_ms": "7"}),
         ("/links/us-east/eu-west", {"colour": "red"}),
         ("/links/us-east/us-east", {"state": "cut"}),
         ("/links/us-east/nowhere", {"state": "cut"}),
