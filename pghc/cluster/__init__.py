@@ -122,7 +122,7 @@ class CanPause(Protocol):
         """Suspend the server's processes. Its connections stay open."""
 
     def resume(self, node: str) -> None:
-        """Resume the server's processes. Returns when the server is accessible."""
+        """Resume the server's processes. Only the embedded backend then waits until the server answers."""
 
 
 @runtime_checkable
