@@ -19,7 +19,7 @@ from traitlets.config import Config
 class RestoreMetadata(Preprocessor):
     """Gives each graded cell the metadata of the teacher's version, and makes all other cells ordinary ones.
 
-    Of a cell and its copies, the last one is graded, because its definitions are the ones that count when it runs.
+    Of a cell and its copies, the last one keeps the metadata. The code of the others still counts as a draft.
     """
 
     enabled = Bool(True)
@@ -41,7 +41,7 @@ class RestoreMetadata(Preprocessor):
             elif grade_id in missing:
                 cell.metadata.nbgrader = missing.pop(grade_id).metadata.nbgrader
             elif grade_id in originals:
-                warn(f"the cell {grade_id} was copied. Only the last copy is graded.")
+                warn(f"the cell {grade_id} was copied. The last copy gets the mark.")
             else:
                 warn(f"the cell {grade_id} belongs to another notebook. It is not graded.")
         # A cell's own id is the weaker sign, because another version of the lesson may give it to another cell

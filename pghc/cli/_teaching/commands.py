@@ -54,7 +54,11 @@ class Assignment:
             what = "this course would run the submissions outside containers, so nothing was marked"
             raise BadInput(what, "Run `make course` to update nbgrader_config.py.")
         _demand_image()
-        self._collect()
+        before = {student: self._digest_for(student) for student in self._students_in("autograded")}
+        try:
+            self._collect()
+        finally:
+            self._withdraw_outdated_marks(before)
         students = self._students_in("submitted")
         self._for_each("marking", students, self._mark_student)
         self._export()
@@ -91,6 +95,18 @@ class Assignment:
         if (self._course / "downloaded" / self._name / "archive").is_dir():
             self.problems += _log_messages("ERROR", self._run_nbgrader_or_raise("zip_collect", self._name, "--force"))
 
+    def _withdraw_outdated_marks(self, before: dict[str, str]) -> None:
+        """Empty the record of each student whose files have changed, so that no export has their old mark.
+
+        ``before`` has the digests before collecting. It stands for the record that `nbgrader autograde` does not write.
+        """
+        for student in before.keys() & self._students_in("submitted"):
+            record = self._record_of(student)
+            marked = record.read_text() if record.exists() else before[student]
+            if marked != self._digest_for(student):
+                record.parent.mkdir(parents=True, exist_ok=True)
+                record.write_text("")
+
     def _export(self) -> None:
         """Export the marks with nbgrader, and print the warnings about this assignment."""
         # A missing submission may be one that could not be collected, so it gets no row
@@ -99,8 +115,8 @@ class Assignment:
                 _say(warning)
 
     def _mark_student(self, student: str) -> bool:
-        record = self._course / MARKED / self._name / student
-        digest = _digest(self._folder("submitted", student)) + _digest(self._course / "release" / self._name)
+        record = self._record_of(student)
+        digest = self._digest_for(student)
         if record.exists() and record.read_text() == digest and self._is_marked(student):
             return True
         # Without a record, nbgrader keeps the marks that its own command has given
@@ -120,6 +136,9 @@ class Assignment:
             reason = reasons[0] if reasons else f"{student} is not marked. The submission may be damaged."
             self.problems.append(f"{reason} See {log}")
             return False
+        if "Skipping existing assignment" in done.stderr:
+            marked = self._folder("autograded", student)
+            _say(f"{student} keeps the mark of an earlier `nbgrader autograde`. To mark again, delete {marked}")
         record.write_text(digest)
         return True
 
@@ -143,9 +162,16 @@ class Assignment:
             pool.shutdown(cancel_futures=True)
 
     def _is_marked(self, student: str) -> bool:
-        record = self._course / MARKED / self._name / student
+        record = self._record_of(student)
         was_interrupted = record.exists() and not record.read_text()
         return self._folder("autograded", student).is_dir() and not was_interrupted
+
+    def _record_of(self, student: str) -> Path:
+        return self._course / MARKED / self._name / student
+
+    def _digest_for(self, student: str) -> str:
+        """The digest of all files that the student's mark depends on."""
+        return _digest(self._folder("submitted", student)) + _digest(self._course / "release" / self._name)
 
     def _students_in(self, step: str) -> list[str]:
         """The students who have this assignment in the folder of an nbgrader step, such as "submitted"."""

@@ -24,7 +24,7 @@ from pghc.cli._teaching.attempts import KERNEL_START_SECONDS, NotMarked
 from pghc.cli._teaching.verdicts import Outputs, is_check, run_checks
 
 _CONFINED = ("--network=none", "--memory=2g", "--pids-limit=2048", "--cap-drop=ALL", "--security-opt=no-new-privileges")
-#: A check runs at most so often: on two versions of the code, each twice and once with the model solution.
+#: A container has time for so many endless runs of each check. Other drafts and model solutions cause further runs.
 _RUNS_PER_CHECK = 6
 _MOST_BYTES = 100_000_000
 

@@ -33,11 +33,12 @@ class CellStatement:
     uses: frozenset[str] = frozenset()  # also within its functions
     is_import: bool = False
     is_cheap: bool = False  # it only defines a name
+    has_syntax_error: bool = False
 
     @property
     def is_helper(self) -> bool:
-        """Whether it defines a name without using the lab."""
-        return bool(self.defines) and not self.uses & _OF_EXPERIMENTS
+        """Whether it runs without the lab. The definition of a function always does."""
+        return self.is_cheap or not self.uses & _OF_EXPERIMENTS
 
 
 def statements_of(source: str, cell: int | None = None) -> list[CellStatement]:
@@ -46,7 +47,7 @@ def statements_of(source: str, cell: int | None = None) -> list[CellStatement]:
         code = TransformerManager().transform_cell(_WRAPPING_MAGIC.sub("#", source))
         return [_statement(code, node, cell) for node in ast.parse(code).body]
     except (SyntaxError, ValueError, RecursionError):
-        return [CellStatement(source, cell)]
+        return [CellStatement(source, cell, has_syntax_error=True)]
 
 
 def needed_for(check: str, statements: Sequence[CellStatement]) -> set[CellStatement]:

@@ -1,16 +1,19 @@
 """Runs each check of a submission by itself, so that only a verdict on its own answer can cost its point.
 
+- If an answer fails, its other drafts in the notebook are tried.
 - The model solutions take the place of earlier answers that have failed.
 - If this machine may have caused a failure, the model solution must pass the same check. Otherwise nothing is marked.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
 
 from nbformat import NotebookNode
 
 from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked, needs_cluster
+from pghc.cli._teaching.drafts import other_drafts
 from pghc.cli._teaching.statements import CellStatement, add_missing_helpers, needed_for, select_for, statements_of
 
 #: By the index of a cell in the submission
@@ -41,6 +44,8 @@ class _TeachersLesson:
         self.solved: dict[str, list[CellStatement]] = {}  # all before the check
         self.given: dict[str, list[CellStatement]] = {}  # the same without the exercises
         self.model: dict[str, list[CellStatement]] = {}  # the exercises since the previous check, with their solutions
+        self.exercises: dict[str, set[str]] = {}  # the grade_ids of those exercises
+        exercises: set[str] = set()
         solved: list[CellStatement] = []
         given: list[CellStatement] = []
         model: list[CellStatement] = []
@@ -48,7 +53,10 @@ class _TeachersLesson:
             if is_check(cell):
                 name = _nbgrader_metadata_of(cell)["grade_id"]
                 self.solved[name], self.given[name], self.model[name] = list(solved), list(given), model
-                model = []
+                self.exercises[name] = exercises
+                model, exercises = [], set()
+            if _is_answer(cell):
+                exercises.add(_nbgrader_metadata_of(cell)["grade_id"])
             if cell.cell_type == "code":
                 statements = _statements_to_keep(cell)
                 solved += statements
@@ -61,7 +69,20 @@ def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[Ce
 
     Later checks may need the definitions in the cell of a check, but not the check itself.
     """
-    return [each for each in statements_of(cell.source, index) if each.defines or not is_check(cell)]
+    statements = statements_of(cell.source, index)
+    if is_check(cell):
+        return [each for each in statements if each.defines]
+    # A check would take a draft with a syntax error for the newest version of the answer
+    return [each for each in statements if _is_answer(cell) or not each.has_syntax_error]
+
+
+def _names_of(solution: Iterable[CellStatement]) -> set[str]:
+    """The names that a model solution defines, apart from its imports."""
+    names: set[str] = set()
+    for statement in solution:
+        if not statement.is_import:
+            names |= statement.defines
+    return names
 
 
 class _Submission:
@@ -79,14 +100,8 @@ class _Submission:
         for index, cell in enumerate(self._cells):
             if is_check(cell):
                 name = _nbgrader_metadata_of(cell)["grade_id"]
-                below = self._helpers_below(index)
-                completed = add_missing_helpers(cell.source, statements, below)
-                ending = self._best_ending(name, cell.source, completed, models)
-                if ending.kind != "success" and (corrections := self._corrections(name, below)):
-                    corrected = self._best_ending(name, cell.source, completed + corrections, models)
-                    if corrected.kind == "success":
-                        ending = corrected
-                        statements += corrections
+                ending, draft = self._try_drafts(name, index, statements, models)
+                statements += draft
                 outputs[index] = ending.outputs
                 if ending.kind != "success":
                     statements += self._lesson.model[name]
@@ -98,22 +113,47 @@ class _Submission:
                 outputs.setdefault(statement.cell, failure.outputs)
         return outputs
 
-    def _helpers_below(self, check_index: int) -> list[CellStatement]:
-        """The student's definitions in cells below the check, because a student may run the cells in any order."""
-        helpers = []
-        for index, cell in enumerate(self._cells):
-            if index > check_index and cell.cell_type == "code" and not is_check(cell):
-                helpers += [each for each in statements_of(cell.source, index) if each.is_helper]
-        return [each for each in helpers if each.code not in self._lesson.code]
+    def _try_drafts(
+        self, name: str, check_index: int, above: list[CellStatement], models: set[CellStatement]
+    ) -> tuple[CodeEnding, list[CellStatement]]:
+        """The ending that counts for a check. If another draft has passed it, also the statements of that draft."""
+        check = self._cells[check_index].source
+        below: list[CellStatement] = []
+        for index in range(check_index + 1, len(self._cells)):
+            below += self._written_in(index)
+        completed = add_missing_helpers(check, above, below)
+        first = self._best_ending(name, check, completed, models)
+        if first.kind == "success":
+            return first, []
+        written = self._written_for(name, check_index, models)
+        for draft in other_drafts(check, completed, written, self._lesson.code):
+            ending = self._best_ending(name, check, completed + draft, models)
+            if ending.kind == "success":
+                return ending, draft
+        return first, []
 
-    def _corrections(self, name: str, below: list[CellStatement]) -> list[CellStatement]:
-        """The statements below the check that define its answer again, outside the cells of later exercises."""
-        of_answer: set[str] = set()
-        for statement in self._lesson.model[name]:
-            if not statement.is_import:
-                of_answer |= statement.defines
-        exercises = {index for index, cell in enumerate(self._cells) if _is_answer(cell)}
-        return [each for each in below if each.defines & of_answer and each.cell not in exercises]
+    def _written_in(self, index: int) -> list[CellStatement]:
+        """The student's own statements in a cell, without experiments."""
+        cell = self._cells[index]
+        if cell.cell_type != "code" or is_check(cell):
+            return []
+        statements = statements_of(cell.source, index)
+        return [each for each in statements if each.is_helper and each.code not in self._lesson.code]
+
+    def _written_for(self, name: str, check_index: int, models: set[CellStatement]) -> list[CellStatement]:
+        """The student's statements that may be part of a draft for this check.
+
+        One exercise never answers another one, and a failed answer does not replace its model solution.
+        """
+        of_answer = _names_of(self._lesson.model[name])
+        of_failed_answers = _names_of(models) - of_answer
+        written = []
+        for index, cell in enumerate(self._cells):
+            if not _is_answer(cell) or _nbgrader_metadata_of(cell)["grade_id"] in self._lesson.exercises[name]:
+                written += self._written_in(index)
+            elif index < check_index:
+                written += [each for each in self._written_in(index) if not each.defines & of_answer]
+        return [each for each in written if not each.defines & of_failed_answers]
 
     def _best_ending(
         self, name: str, check: str, statements: list[CellStatement], models: set[CellStatement]

@@ -1,5 +1,6 @@
 """The rules that a mark depends on, with stand-ins for kernels, containers and nbgrader."""
 
+from contextlib import suppress
 from subprocess import CompletedProcess
 from unittest.mock import MagicMock
 
@@ -15,8 +16,8 @@ from pghc.cli._teaching.verdicts import run_checks
 from pghc.errors import BadInput
 
 
-def answer(code):
-    return new_code_cell(code, metadata={"nbgrader": {"solution": True}})
+def answer(code, name="a"):
+    return new_code_cell(code, metadata={"nbgrader": {"solution": True, "grade_id": f"{name}-exercise"}})
 
 
 def check(name):
@@ -41,17 +42,83 @@ def mark(monkeypatch, tmp_path):
 
 
 def test_feedback_never_comes_from_a_failed_attempt_with_a_model_solution(mark):
-    students = [answer("a = 0"), check("a"), answer("b = a"), check("b")]
-    teachers = [answer("a = 1"), check("a"), answer("b = a + 1"), check("b")]
+    students = [answer("a = 0"), check("a"), answer("b = a", "b"), check("b")]
+    teachers = [answer("a = 1"), check("a"), answer("b = a + 1", "b"), check("b")]
     _, second = mark(students, teachers, ["verdict", "verdict", "verdict"])
     assert second == ["verdict", "a = 0", "b = a"]
 
 
 def test_a_later_exercise_does_not_correct_an_earlier_answer(mark):
-    students = [answer("a = 0"), check("a"), answer("a = 1\nb = 2"), check("b")]
-    teachers = [answer("a = 1"), check("a"), answer("b = 2"), check("b")]
+    students = [answer("a = 0"), check("a"), answer("a = 1\nb = 2", "b"), check("b")]
+    teachers = [answer("a = 1"), check("a"), answer("b = 2", "b"), check("b")]
     shown = mark(students, teachers, ["verdict", "success", "success"])
     assert [kind for kind, *_ in shown] == ["verdict", "success"]
+
+
+@pytest.fixture
+def play(monkeypatch, tmp_path):
+    """Marks by running the code in this process. Gives the checks that pass, and the number of attempts."""
+    tried = []
+
+    def run(_attempts, statements, check):
+        tried.append(check)
+        names = {"check": lambda function: function() == 1, "lab": 1, "or_model": lambda function: function}
+        for code in [*(each.code for each in statements), f"is_green = {check}"]:
+            with suppress(NameError, TypeError, KeyError):
+                exec(code, names)  # noqa: S102 (our own code)
+        return CodeEnding("success", [check]) if names.get("is_green") else CodeEnding("verdict", [])
+
+    def play(*cells):
+        students = [new_code_cell(cell) if isinstance(cell, str) else cell for cell in cells]
+        teachers = [answer(RIGHT), check("a"), new_code_cell("a = or_model(a)"), *SECOND]
+        outputs = run_checks(new_notebook(cells=students), new_notebook(cells=teachers), tmp_path, 300)
+        return [shown[0] for shown in outputs.values() if shown], len(tried)
+
+    monkeypatch.setattr(Attempts, "run", run)
+    return play
+
+
+RIGHT, WRONG, WITH_HELPER = "def a(): return 1", "def a(): return 0", "def a(): return one()"
+SECOND = answer("def b(): return a()", "b"), check("b")
+DRAFTS = {
+    "a corrected copy of the exercise below": [WRONG, check("a"), answer(RIGHT)],
+    "an old copy of the exercise": [RIGHT, answer(WRONG), check("a")],
+    "an old draft above the check": [answer(RIGHT), WRONG, check("a")],
+    "a draft with a syntax error": [answer(RIGHT), "def a() return", check("a")],
+    "a corrected helper": [answer(f"def one(): return 0\n{WITH_HELPER}"), check("a"), "def one(): return 1"],
+    "a correction and a worse draft": [answer(WRONG), check("a"), RIGHT, "def a(): return 2"],
+    "a variable with the answer's name": [answer(RIGHT), check("a"), "a = 3"],
+    "a helper that uses the lab": [answer(WITH_HELPER), check("a"), "def one(): return lab"],
+    "a table that is filled below": [answer("def a(): return ONE[0]"), check("a"), "ONE = {}\nONE[0] = 1"],
+    "an import of all names": [answer("def a(): return floor(1.5)"), check("a"), "from math import *"],
+}
+
+
+@pytest.mark.parametrize("cells", DRAFTS.values(), ids=DRAFTS)
+def test_any_green_draft_earns_the_point_and_serves_the_next_answer(play, cells):
+    green, _ = play(*cells, *SECOND)
+    assert green == ["check(a)", "check(b)"]
+
+
+def test_a_wrong_answer_gets_no_second_chance_with_the_same_code(play):
+    wrong = "def b(): return a() + 1"
+    cells = answer(RIGHT), check("a"), "a = or_model(a)", answer(wrong, "b"), check("b"), wrong, "unrelated = b()"
+    assert play(*cells) == (["check(a)"], 2)
+
+
+def test_an_earlier_exercise_is_not_a_draft_of_a_later_one(play):
+    cells = answer(f"{RIGHT}\nb = a"), check("a"), answer("def b(): ...", "b"), check("b")
+    assert play(*cells) == (["check(a)"], 2)
+
+
+def test_a_draft_is_also_tried_on_the_model_of_an_earlier_wrong_answer(play):
+    green, _ = play(answer(WRONG), check("a"), answer("def b(): ...", "b"), check("b"), "def b(): return a()")
+    assert green == ["check(b)"]
+
+
+def test_of_many_drafts_the_last_five_are_tried(play):
+    drafts = [f"def a(): return {number}" for number in range(1, 7)]
+    assert play(answer(WRONG), check("a"), *drafts) == ([], 6)
 
 
 def test_code_of_the_lesson_that_a_student_has_deleted_is_put_back(mark):
@@ -75,8 +142,8 @@ def test_a_cell_below_the_check_only_supplies_names_that_the_answer_lacks(mark, 
 
 
 def test_a_timed_answer_is_also_tried_on_the_model_of_an_earlier_wrong_one(mark):
-    students = [answer("a = 0"), check("a"), answer("%%time\nb = a + 1"), check("b")]
-    teachers = [answer("a = 1"), check("a"), answer("b = a + 1"), check("b")]
+    students = [answer("a = 0"), check("a"), answer("%%time\nb = a + 1", "b"), check("b")]
+    teachers = [answer("a = 1"), check("a"), answer("b = a + 1", "b"), check("b")]
     _, second = mark(students, teachers, ["verdict", "verdict", "success"])
     assert second == ["success", "a = 0", "a = 1", "b = a + 1"]
 
@@ -172,6 +239,33 @@ def test_a_changed_release_has_its_submissions_marked_again(autogrades, tmp_path
         (tmp_path / "release/02/checks.py").write_text(version)
         commands.Assignment(tmp_path, "02", 1).mark()
     assert ["--force" in arguments for arguments in autogrades] == [False, True]
+
+
+@pytest.mark.parametrize(("collected", "is_marked_again"), [("old", False), ("new", True)])
+def test_a_mark_of_nbgraders_own_command_stays_until_another_file_is_collected(
+    autogrades, monkeypatch, tmp_path, collected, is_marked_again
+):
+    submission = tmp_path / "submitted/ann/02/02.ipynb"
+    submission.write_text("old")
+    (tmp_path / "autograded/ann/02").mkdir(parents=True)
+    monkeypatch.setattr(commands.Assignment, "_collect", lambda _: submission.write_text(collected))
+    commands.Assignment(tmp_path, "02", 1).mark()
+    assert ["--force" in arguments for arguments in autogrades] == [is_marked_again]
+
+
+@pytest.mark.usefixtures("autogrades")
+def test_an_old_mark_is_withdrawn_even_if_marking_is_interrupted_before_that_student(monkeypatch, tmp_path):
+    def collect(_assignment):
+        (tmp_path / "submitted/ann/02/02.ipynb").write_text("new")
+        raise KeyboardInterrupt
+
+    assignment = commands.Assignment(tmp_path, "02", 1)
+    assignment.mark()
+    monkeypatch.setattr(commands.Assignment, "_collect", collect)
+    with pytest.raises(KeyboardInterrupt):
+        assignment.mark()
+    assignment.give_back()
+    assert "ann is not marked" in assignment.problems[0]
 
 
 def test_a_course_that_would_run_submissions_outside_containers_is_not_marked(autogrades, tmp_path):
