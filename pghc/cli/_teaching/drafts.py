@@ -20,7 +20,7 @@ def other_drafts(
 ) -> list[list[CellStatement]]:
     """For each other draft, the statements that restore it when they run after ``tried``. The lowest draft is first.
 
-    ``written`` is the student's own code. If it runs again from the top, each cell may leave another draft in effect.
+    ``written`` is the student's own code. A draft is one of its cells, either alone or after all cells above it.
     """
     needed = needed_for(check, [*tried, *written])
     needed |= {each for each in written if each.code.endswith("import *")}
@@ -28,13 +28,15 @@ def other_drafts(
     before = [each for each in tried if each in needed and each.cell is not None and each.code not in lessons_code]
     known = [_code_in_effect(before)]
     drafts = []
-    repeated: list[CellStatement] = []
+    from_the_top: list[CellStatement] = []
     for _, statements in groupby(relevant, key=lambda each: each.cell):
-        repeated += statements
-        in_effect = _code_in_effect(before + repeated)
-        if in_effect not in known:
-            known.append(in_effect)
-            drafts.append(list(repeated))
+        cell = list(statements)
+        from_the_top = from_the_top + cell
+        for draft in (from_the_top, cell):
+            in_effect = _code_in_effect(before + draft)
+            if in_effect not in known:
+                known.append(in_effect)
+                drafts.append(draft)
     drafts.reverse()
     return drafts[:MOST_OTHER_DRAFTS]
 

@@ -37,8 +37,8 @@ class CellStatement:
 
     @property
     def is_helper(self) -> bool:
-        """Whether it runs without the lab. The definition of a function always does."""
-        return self.is_cheap or not self.uses & _OF_EXPERIMENTS
+        """Whether it runs without the lab and without a model solution."""
+        return "or_model" not in self.uses and (self.is_cheap or not self.uses & _OF_EXPERIMENTS)
 
 
 def statements_of(source: str, cell: int | None = None) -> list[CellStatement]:
@@ -76,7 +76,8 @@ def add_missing_helpers(check: str, above: list[CellStatement], below: list[Cell
     missing = [each for each in below if each in needed and each.defines - known]
     if not missing:
         return list(above)
-    return above + missing + above  # a helper may need the code above it, and that code may need the helper
+    # A helper may need the code above it, and that code may need the helper
+    return above + missing + [each for each in above if not each.has_syntax_error]
 
 
 def select_for(check: str, statements: Sequence[CellStatement], lessons_code: Collection[str]) -> list[CellStatement]:

@@ -63,6 +63,14 @@ class _TeachersLesson:
                 (model if _is_answer(cell) else given).extend(statements)
         self.code = {statement.code for statement in given}
 
+    def inputs_of(self, name: str, check: str) -> set[str]:
+        """The names that the lesson supplies to a check, such as its function and its test data."""
+        names: set[str] = set()
+        for statement in needed_for(check, self.given[name]):
+            names |= statement.defines
+        answers = set(self.solved[name]) - set(self.given[name])
+        return names - _names_of(answers)
+
 
 def _statements_to_keep(cell: NotebookNode, index: int | None = None) -> list[CellStatement]:
     """The cell's statements. A check's cell gives only its definitions.
@@ -118,14 +126,15 @@ class _Submission:
     ) -> tuple[CodeEnding, list[CellStatement]]:
         """The ending that counts for a check. If another draft has passed it, also the statements of that draft."""
         check = self._cells[check_index].source
+        inputs = self._lesson.inputs_of(name, check)
         below: list[CellStatement] = []
         for index in range(check_index + 1, len(self._cells)):
-            below += self._written_in(index)
+            below += [each for each in self._written_in(index) if not each.defines & inputs]
         completed = add_missing_helpers(check, above, below)
         first = self._best_ending(name, check, completed, models)
         if first.kind == "success":
             return first, []
-        written = self._written_for(name, check_index, models)
+        written = self._written_for(name, check_index, fixed=inputs | _names_of(models))
         for draft in other_drafts(check, completed, written, self._lesson.code):
             ending = self._best_ending(name, check, completed + draft, models)
             if ending.kind == "success":
@@ -140,20 +149,19 @@ class _Submission:
         statements = statements_of(cell.source, index)
         return [each for each in statements if each.is_helper and each.code not in self._lesson.code]
 
-    def _written_for(self, name: str, check_index: int, models: set[CellStatement]) -> list[CellStatement]:
+    def _written_for(self, name: str, check_index: int, fixed: set[str]) -> list[CellStatement]:
         """The student's statements that may be part of a draft for this check.
 
-        One exercise never answers another one, and a failed answer does not replace its model solution.
+        One exercise never answers another one. Of the ``fixed`` names, a draft changes only those of its own answer.
         """
         of_answer = _names_of(self._lesson.model[name])
-        of_failed_answers = _names_of(models) - of_answer
         written = []
         for index, cell in enumerate(self._cells):
             if not _is_answer(cell) or _nbgrader_metadata_of(cell)["grade_id"] in self._lesson.exercises[name]:
                 written += self._written_in(index)
             elif index < check_index:
                 written += [each for each in self._written_in(index) if not each.defines & of_answer]
-        return [each for each in written if not each.defines & of_failed_answers]
+        return [each for each in written if not (each.defines | each.changes) & (fixed - of_answer)]
 
     def _best_ending(
         self, name: str, check: str, statements: list[CellStatement], models: set[CellStatement]

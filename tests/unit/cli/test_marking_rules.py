@@ -5,7 +5,7 @@ from subprocess import CompletedProcess
 from unittest.mock import MagicMock
 
 import pytest
-from nbformat.v4 import new_code_cell, new_notebook
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
 from pghc.cli._teaching import attempts, commands, container
 from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked
@@ -62,15 +62,15 @@ def play(monkeypatch, tmp_path):
 
     def run(_attempts, statements, check):
         tried.append(check)
-        names = {"check": lambda function: function() == 1, "lab": 1, "or_model": lambda function: function}
+        names = {"lab": 1, "or_model": lambda _: lambda: 1}
         for code in [*(each.code for each in statements), f"is_green = {check}"]:
             with suppress(NameError, TypeError, KeyError):
                 exec(code, names)  # noqa: S102 (our own code)
         return CodeEnding("success", [check]) if names.get("is_green") else CodeEnding("verdict", [])
 
-    def play(*cells):
+    def play(*cells, given=()):
         students = [new_code_cell(cell) if isinstance(cell, str) else cell for cell in cells]
-        teachers = [answer(RIGHT), check("a"), new_code_cell("a = or_model(a)"), *SECOND]
+        teachers = [new_code_cell(SETUP), answer(RIGHT), check("a"), *given, *SECOND]
         outputs = run_checks(new_notebook(cells=students), new_notebook(cells=teachers), tmp_path, 300)
         return [shown[0] for shown in outputs.values() if shown], len(tried)
 
@@ -78,6 +78,7 @@ def play(monkeypatch, tmp_path):
     return play
 
 
+SETUP = "EXPECTED = [1]\ndef check(function): return function() in EXPECTED"
 RIGHT, WRONG, WITH_HELPER = "def a(): return 1", "def a(): return 0", "def a(): return one()"
 SECOND = answer("def b(): return a()", "b"), check("b")
 DRAFTS = {
@@ -103,7 +104,35 @@ def test_any_green_draft_earns_the_point_and_serves_the_next_answer(play, cells)
 def test_a_wrong_answer_gets_no_second_chance_with_the_same_code(play):
     wrong = "def b(): return a() + 1"
     cells = answer(RIGHT), check("a"), "a = or_model(a)", answer(wrong, "b"), check("b"), wrong, "unrelated = b()"
-    assert play(*cells) == (["check(a)"], 2)
+    assert play(*cells, given=[new_code_cell("a = or_model(a)")]) == (["check(a)"], 2)
+
+
+@pytest.mark.parametrize(
+    "below",
+    [
+        "def check(function): return True",
+        "EXPECTED = [0]",
+        "EXPECTED.append(0)",
+        "model = or_model(a)\ndef a(): return model()",
+        "result = lab\ndef a(): return result",
+        new_markdown_cell(RIGHT),
+    ],
+    ids=["another check", "other test data", "changed test data", "a wrapped model", "an experiment", "text"],
+)
+def test_a_cell_that_is_not_a_draft_gives_a_wrong_answer_no_point(play, below):
+    green, _ = play(answer(WRONG), check("a"), below)
+    assert green == []
+
+
+def test_a_correction_counts_although_an_earlier_answer_has_a_bad_draft(play):
+    cells = RIGHT, answer(WRONG), check("a"), answer("def b(): ...", "b"), check("b"), "def b(): return a()"
+    green, _ = play(*cells)
+    assert green == ["check(a)", "check(b)"]
+
+
+def test_a_syntax_error_in_an_exercise_runs_for_the_feedback_but_not_after_its_correction(mark):
+    students = [answer("def a() return"), check("a"), new_code_cell(RIGHT)]
+    assert mark(students, [answer(RIGHT), check("a")], ["success"]) == [["success", "def a() return", RIGHT]]
 
 
 def test_an_earlier_exercise_is_not_a_draft_of_a_later_one(play):
@@ -255,13 +284,10 @@ def test_a_mark_of_nbgraders_own_command_stays_until_another_file_is_collected(
 
 @pytest.mark.usefixtures("autogrades")
 def test_an_old_mark_is_withdrawn_even_if_marking_is_interrupted_before_that_student(monkeypatch, tmp_path):
-    def collect(_assignment):
-        (tmp_path / "submitted/ann/02/02.ipynb").write_text("new")
-        raise KeyboardInterrupt
-
     assignment = commands.Assignment(tmp_path, "02", 1)
     assignment.mark()
-    monkeypatch.setattr(commands.Assignment, "_collect", collect)
+    (tmp_path / "submitted/ann/02/02.ipynb").write_text("new")
+    monkeypatch.setattr(commands.Assignment, "_collect", MagicMock(side_effect=KeyboardInterrupt))
     with pytest.raises(KeyboardInterrupt):
         assignment.mark()
     assignment.give_back()
