@@ -31,6 +31,27 @@ def deliver(connection, zk):
                     cursor.execute("rollback to command")
         connection.commit()
 """
+#: Names each node after its message, and sorts the nodes by a field of their metadata.
+BY_METADATA = """
+from contextlib import suppress
+from kazoo.exceptions import NodeExistsError
+
+def broadcast(zk, message_id, command):
+    with suppress(NodeExistsError):
+        zk.create(f"/log/{message_id}", command.encode())
+
+def deliver(connection, zk):
+    zk.sync("/log")
+    nodes = {name: zk.get(f"/log/{name}") for name in zk.get_children("/log")}
+    with connection.transaction():
+        connection.execute("lock table delivered")
+        done = {name for (name,) in connection.execute("select message_id from delivered")}
+        due = sorted(nodes.keys() - done, key=lambda name: nodes[name][1].FIELD)
+        for position, name in enumerate(due, len(done)):
+            connection.execute("insert into delivered values (%s, %s)", [position, name])
+            with suppress(psycopg.IntegrityError), connection.transaction():
+                connection.execute(nodes[name][0])
+"""
 LOCK = 'connection.execute("lock table delivered")'
 further = pytest.mark.exhaustive("each run has a right answer, and wrong ones for lost replies and crashes")
 
@@ -78,6 +99,12 @@ def test_the_model_solution_is_green(exercise):
 @further
 def test_an_answer_of_another_design_is_green(exercise):
     assert exercise.answer("broadcast", BY_TRANSACTION_AND_KEY).startswith("GREEN")
+
+
+@further
+@pytest.mark.parametrize(("field", "verdict"), [("czxid", "GREEN"), ("ctime", "RED: Total order.*clock is set back")])
+def test_the_zxid_gives_a_total_order_and_the_time_stamp_does_not(exercise, field, verdict):
+    assert re.match(verdict, exercise.answer("broadcast", BY_METADATA.replace("FIELD", field)), re.DOTALL)
 
 
 def test_a_red_result_shows_the_deliveries_and_the_calls(exercise):

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
+from concurrent.futures import Future
+from typing import Any, TypeVar
 
 from kazoo.exceptions import ConnectionLoss
 
 from pghc.lab._course.interruptible_clients import Interruption
+from pghc.lab._notebook.time_limits import ends_within
 
 T = TypeVar("T")
 
@@ -41,3 +43,16 @@ def lost_requests(note: Callable[[str], None]) -> Streak:
         raise ConnectionLoss
 
     return Streak(lose)
+
+
+def overtaken_by(begin_rival: Callable[[], Future[Any]], seconds: float) -> Streak:
+    """A streak in which a new call of a rival gets a head start of up to ``seconds`` before each change."""
+    rival: Future[Any] | None = None
+
+    def overtake(_call: str) -> None:
+        nonlocal rival
+        if rival is None or rival.done():  # otherwise it waits for a lock of the hindered client
+            rival = begin_rival()
+            ends_within(rival, seconds)
+
+    return Streak(overtake)

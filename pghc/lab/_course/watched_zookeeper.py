@@ -13,10 +13,13 @@ from typing import Any, Protocol, TypeVar
 
 from kazoo.client import KazooClient, TransactionRequest
 from kazoo.exceptions import KazooException
+from kazoo.protocol.states import ZnodeStat
 
 from pghc.plumbing.zookeeper import _UntracedThreads
 
 T = TypeVar("T")
+
+HOUR_MS = 3_600_000
 
 
 class ZooKeeperWatcher(Protocol):
@@ -62,6 +65,8 @@ class WatchedZooKeeper(KazooClient):  # type: ignore[misc]  # kazoo has no types
     def __init__(self, watcher: ZooKeeperWatcher, **options: Any) -> None:
         super().__init__(handler=_MarkingHandler(), **options)
         self.watcher = watcher
+        #: A zxid. The servers share this machine's clock, so the client simulates a wrong clock for later changes.
+        self.clock_set_back_after: int | None = None
 
     def create_async(
         self, path: str, value: bytes = b"", acl: Any = None, ephemeral: bool = False, *args: Any, **options: Any
@@ -110,6 +115,8 @@ class WatchedZooKeeper(KazooClient):  # type: ignore[misc]  # kazoo has no types
             except KazooException as error:
                 self.watcher._tell(f"{call} raises {type(error).__name__}.")
                 raise
+            if self.clock_set_back_after is not None:
+                answer = _with_clock_set_back(answer, self.clock_set_back_after)
             self.watcher._tell(f"{call} {_in_words(name, answer)}.")
             self.watcher.traffic_bytes += _size(answer)
             return answer
@@ -132,6 +139,17 @@ class _WatchedTransaction(TransactionRequest):  # type: ignore[misc]  # kazoo ha
     def commit_async(self) -> Any:
         self.client.watcher.traffic_bytes += _size(self.operations)
         return self.client._pass_on("zk.transaction().commit()", "commit", super().commit_async, changes=True)
+
+
+def _with_clock_set_back(answer: Any, zxid: int) -> Any:
+    """The answer to a request, in which each change after ``zxid`` has a time stamp that is an hour earlier."""
+    if isinstance(answer, ZnodeStat):
+        ctime = answer.ctime - HOUR_MS if answer.czxid > zxid else answer.ctime
+        mtime = answer.mtime - HOUR_MS if answer.mzxid > zxid else answer.mtime
+        return answer._replace(ctime=ctime, mtime=mtime)
+    if isinstance(answer, tuple | list):
+        return type(answer)(_with_clock_set_back(part, zxid) for part in answer)
+    return answer
 
 
 def _in_words(method: str, answer: Any) -> str:

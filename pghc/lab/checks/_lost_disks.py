@@ -20,7 +20,7 @@ from pghc.cluster.connections import Connection
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import Client, Interruption
 from pghc.lab._course.numbering_trials import clients_of
-from pghc.lab._course.streaks import Streak, lost_requests
+from pghc.lab._course.streaks import lost_requests, overtaken_by
 from pghc.lab._course.trial import CheckCase, Work, interruptions, with_steps
 from pghc.lab._notebook.time_limits import ends_within, in_thread
 from pghc.lab.database import Database
@@ -126,16 +126,14 @@ class _Bank:
         self._begin("a payment fails many times in a row", self._primary, rival)
         rivals: list[Future[object]] = []
 
-        def overtake(_call: str) -> None:
-            """Let the rival make a new payment first, unless its previous payment still runs."""
-            if all(each.done() for each in rivals):  # otherwise it waits for a lock
-                rivals.append(in_thread(self._prepare_payment(rival, f"quick{len(rivals)}")))
-                ends_within(rivals[-1], OVERTAKING_SECONDS)
+        def begin_rival() -> Future[object]:
+            rivals.append(in_thread(self._prepare_payment(rival, f"quick{len(rivals)}")))
+            return rivals[-1]
 
         self._primary.interruption = lost_requests(self.trial.note)
         self.trial.call(self._prepare_payment(self._primary, "erin"))
         self.trial.end_session(self._primary)
-        self._primary.interruption = Streak(overtake)
+        self._primary.interruption = overtaken_by(begin_rival, OVERTAKING_SECONDS)
         self.trial.call(self._prepare_payment(self._primary, "frank"))
         self._primary.interruption = None
         for each in rivals:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import Future
 from contextlib import ExitStack, closing
 from dataclasses import replace
 
@@ -9,9 +10,8 @@ from pghc.lab import election
 from pghc.lab._course.captured_prints import new_case
 from pghc.lab._course.checking import Wrong, checker
 from pghc.lab._course.interruptible_clients import CONNECT_SECONDS, Client, Interruption
-from pghc.lab._course.streaks import Streak, lost_requests
+from pghc.lab._course.streaks import lost_requests, overtaken_by
 from pghc.lab._course.trial import LOSSES, interruptions
-from pghc.lab._notebook.time_limits import ends_within
 from pghc.lab.checks._broadcast.banks import Banks, Payment
 from pghc.lab.checks._broadcast.run import Broadcast, BroadcastRun, Deliver, RunningCall
 from pghc.lab.database import Database
@@ -58,6 +58,7 @@ def total_order_broadcast(lab: Lab, broadcast: Broadcast, deliver: Deliver) -> s
             cases.two_deliverers(interruption)
         cases.outdated_deliverers()
         cases.long_log()
+        cases.clock_set_back()
     return f"Integrity, validity, agreement and total order held in all {cases.count} runs."
 
 
@@ -132,15 +133,13 @@ class _BroadcastCases:
         run = self._begin("a sender fails many times in a row")
         rivals: list[RunningCall] = []
 
-        def overtake(_call: str) -> None:
-            """Let the rival broadcast a new payment first, unless its previous broadcast still runs."""
-            if all(rival.future.done() for rival in rivals):  # otherwise it waits for the sender
-                rivals.append(run.begin_broadcast(self._rival, Payment(f"gift-{len(rivals)}", "+ 1")))
-                ends_within(rivals[-1].future, OVERTAKING_SECONDS)
+        def begin_rival() -> Future[None]:
+            rivals.append(run.begin_broadcast(self._rival, Payment(f"gift-{len(rivals)}", "+ 1")))
+            return rivals[-1].future
 
         self._home.interruption = lost_requests(run.note)
         run.broadcast(self._home, RENT)
-        self._home.interruption = Streak(overtake)
+        self._home.interruption = overtaken_by(begin_rival, OVERTAKING_SECONDS)
         run.broadcast(self._home, INTEREST)
         self._home.interruption = None
         for rival in rivals:
@@ -208,6 +207,17 @@ class _BroadcastCases:
             run.broadcast(self._home, gift)
             run.deliver(self._home)
         run.broadcast(self._home, gifts[0])
+        run.deliver(self._home, self._near)
+
+    def clock_set_back(self) -> None:
+        """The later of two messages gets the earlier time stamp, as under a new leader with a slow clock."""
+        run = self._begin("ZooKeeper's clock is set back")
+        run.broadcast(self._home, RENT)
+        run.deliver(self._home)
+        run.note("The clock is set back by an hour, so later changes get an earlier ctime and mtime.")
+        for client in self._clients:
+            client.zk.clock_set_back_after = self._home.zk.last_zxid
+        run.broadcast(self._home, INTEREST)
         run.deliver(self._home, self._near)
 
     def _begin(self, description: str) -> BroadcastRun:
