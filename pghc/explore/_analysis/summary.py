@@ -163,10 +163,17 @@ class Summary:
     @property
     def unused_entries(self) -> list[AcceptLine]:
         """The entries of ``[accept]`` whose cause, warning or doubt no longer occurs."""
+        if self.left_out or self.why_incomplete:
+            return []
+        return self.unmatched_entries
+
+    @property
+    def unmatched_entries(self) -> list[AcceptLine]:
+        """The entries of ``[accept]`` that match nothing in this run, which may have left out their operations."""
         used = {conflict.entry for conflict in self.conflicts if conflict.remains}
         used |= set(map(self.entry_for, self.warnings))
         used |= set(self.accepted_doubts.values())
-        return [entry for entry in self.entries if entry not in used and not (self.left_out or self.why_incomplete)]
+        return [entry for entry in self.entries if entry not in used]
 
     def entry_for(self, warning: Caveat) -> AcceptLine | None:
         """The entry of ``[accept]`` that accepts the warning, if any."""

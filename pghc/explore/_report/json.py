@@ -98,9 +98,10 @@ def _replay_of(story: Story) -> str:
 
 
 def _accept_entries(summary: Summary) -> list[Json]:
-    """Each accepted name with its reason and whether it still occurs (None after an incomplete search)."""
-    entries, unused = [], summary.unused_entries
+    """Each accepted name with its reason and whether it still occurs (None if this run cannot tell)."""
+    entries, unmatched = [], summary.unmatched_entries
     for entry in summary.entries:
-        occurs = None if summary.why_incomplete else entry not in unused
+        is_unknown = summary.why_incomplete or (summary.left_out and entry in unmatched)
+        occurs = None if is_unknown else entry not in unmatched
         entries.append({"name": entry.name, "reason": entry.reason, "occurs": occurs})
     return entries

@@ -149,6 +149,14 @@ def test_an_entry_that_no_longer_occurs_is_reported_and_fails_nothing(results):
     assert [entry["occurs"] for entry in result.json()["accepted"]] == [False, True]
 
 
+def test_a_run_that_leaves_operations_out_does_not_judge_an_entry_that_it_has_not_met(results):
+    summary = accepting(results["ordered"], "column: account.visits", "stale read: seat")._summary
+    summary.left_out = ("log in",)
+    result = Result(summary)
+    assert result.unused == []
+    assert [entry["occurs"] for entry in result.json()["accepted"]] == [None, True]
+
+
 def test_the_plan_has_the_smallest_groups_and_spares_what_is_accepted(results):
     plan = results["shop"].plan
     assert (plan.anywhere, plan.groups, plan.uncured) == (("look",), (("visit", "visit twice"), ("sit",)), ())
