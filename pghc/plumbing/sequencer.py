@@ -301,6 +301,9 @@ class Sequencer(Closing):
         with self._guarded("read the log's tip", timeout) as deadline:
             self.client.sync_async(LOG).get(timeout=remaining(deadline))
             self._load(deadline)
+            with suppress(zk.NoNodeError):
+                return self._end(self._segments[-1], deadline)
+            self._load(deadline)  # that segment has just been truncated, or the whole log deleted
             return self._end(self._segments[-1], deadline)
 
     def times(self, positions: Iterable[int], timeout: float | None = None) -> dict[int, int]:

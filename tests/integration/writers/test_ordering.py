@@ -580,6 +580,21 @@ def test_a_log_that_is_not_that_of_the_databases_is_noticed_at_once(views: dict[
     assert settled_chains(views)[view.region]
 
 
+def test_a_log_that_is_deleted_while_its_tip_is_read_is_called_deleted(views, stack, monkeypatch):
+    view = next(iter(views.values()))
+    stack.callback(chains.begin_chain, list(views.values()))
+    sequencer = stack.enter_context(Sequencer(view))
+    read_end = sequencer._end
+
+    def delete_and_read_end(segment, deadline):
+        empty_the_log(view)
+        return read_end(segment, deadline)
+
+    monkeypatch.setattr(sequencer, "_end", delete_and_read_end)
+    with pytest.raises(ClusterError, match="was deleted"):
+        sequencer.tip(180)
+
+
 def test_a_log_is_never_without_a_segment(views: dict[str, View], stack: ExitStack) -> None:
     view = next(iter(views.values()))
     sequencer = stack.enter_context(Sequencer(view))
