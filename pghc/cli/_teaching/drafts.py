@@ -11,7 +11,7 @@ from itertools import groupby
 
 from pghc.cli._teaching.statements import CellStatement, needed_for
 
-#: Each draft costs another run of the check.
+#: Counted in cells. Each costs one or two more runs of the check.
 MOST_OTHER_DRAFTS = 5
 
 
@@ -27,18 +27,21 @@ def other_drafts(
     relevant = [each for each in written if each in needed]
     before = [each for each in tried if each in needed and each.cell is not None and each.code not in lessons_code]
     known = [_code_in_effect(before)]
-    drafts = []
+    by_cell: dict[int | None, list[list[CellStatement]]] = {}
     from_the_top: list[CellStatement] = []
-    for _, statements in groupby(relevant, key=lambda each: each.cell):
+    for index, statements in groupby(relevant, key=lambda each: each.cell):
         cell = list(statements)
         from_the_top = from_the_top + cell
         for draft in (from_the_top, cell):
             in_effect = _code_in_effect(before + draft)
             if in_effect not in known:
                 known.append(in_effect)
-                drafts.append(draft)
+                by_cell.setdefault(index, []).append(draft)
+    drafts = []
+    for of_cell in list(by_cell.values())[-MOST_OTHER_DRAFTS:]:
+        drafts += of_cell
     drafts.reverse()
-    return drafts[:MOST_OTHER_DRAFTS]
+    return drafts
 
 
 def _code_in_effect(statements: Sequence[CellStatement]) -> set[str]:

@@ -145,6 +145,13 @@ def test_a_draft_is_also_tried_on_the_model_of_an_earlier_wrong_answer(play):
     assert green == ["check(b)"]
 
 
+def test_a_draft_that_is_tried_with_two_versions_of_its_helper_counts_once(play):
+    first, corrected = (f"def one(): return {number}\n{WITH_HELPER}" for number in (0, 1))
+    worse = [f"{WITH_HELPER} + {number}" for number in range(2, 6)]
+    green, _ = play(answer(first), check("a"), corrected, *worse)
+    assert green == ["check(a)"]
+
+
 def test_of_many_drafts_the_last_five_are_tried(play):
     drafts = [f"def a(): return {number}" for number in range(1, 7)]
     assert play(answer(WRONG), check("a"), *drafts) == ([], 6)
