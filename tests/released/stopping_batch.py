@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import os
 import signal
 import sys
 
@@ -19,7 +18,7 @@ turns = itertools.count()
 
 def stop(number):
     print("now", flush=True)
-    os.kill(os.getpid(), number)
+    signal.raise_signal(number)  # os.kill signals the main thread, and this one could go on to its commit
 
 
 def insert(db):
