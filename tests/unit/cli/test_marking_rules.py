@@ -68,9 +68,9 @@ def play(monkeypatch, tmp_path):
                 exec(code, names)  # noqa: S102 (our own code)
         return CodeEnding("success", [check]) if names.get("is_green") else CodeEnding("verdict", [])
 
-    def play(*cells, given=()):
+    def play(*cells, given=(), model=RIGHT):
         students = [new_code_cell(cell) if isinstance(cell, str) else cell for cell in cells]
-        teachers = [new_code_cell(SETUP), answer(RIGHT), check("a"), *given, *SECOND]
+        teachers = [new_code_cell(SETUP), answer(model), check("a"), *given, *SECOND]
         outputs = run_checks(new_notebook(cells=students), new_notebook(cells=teachers), tmp_path, 300)
         return [shown[0] for shown in outputs.values() if shown], len(tried)
 
@@ -91,6 +91,9 @@ DRAFTS = {
     "a variable with the answer's name": [answer(RIGHT), check("a"), "a = 3"],
     "a helper that uses the lab": [answer(WITH_HELPER), check("a"), "def one(): return lab"],
     "a table that is filled below": [answer("def a(): return ONE[0]"), check("a"), "ONE = {}\nONE[0] = 1"],
+    "a correction in two cells": [answer(f"one = None\n{WRONG}"), check("a"), "def one(): return 1", WITH_HELPER],
+    "an old value of a constant": [answer("x = 1\ndef a(): return x"), "x = 0\ndef a(): return x", check("a")],
+    "a corrected pair": [answer("x, y = 0, 0\ny = 1\ndef a(): return x * y"), check("a"), "x, y = 1, 0\ny = 1"],
     "an import of all names": [answer("def a(): return floor(1.5)"), check("a"), "from math import *"],
 }
 
@@ -155,6 +158,91 @@ def test_a_draft_that_is_tried_with_two_versions_of_its_helper_counts_once(play)
 def test_of_many_drafts_the_last_five_are_tried(play):
     drafts = [f"def a(): return {number}" for number in range(1, 7)]
     assert play(answer(WRONG), check("a"), *drafts) == ([], 6)
+
+
+def test_the_lowest_draft_is_tried_first(play):
+    assert play(answer(WRONG), check("a"), "def a(): return 2", RIGHT) == (["check(a)"], 2)
+
+
+def test_an_answer_runs_again_after_a_helper_from_below_the_check(play):
+    green, _ = play(answer("ONE = one()\ndef a(): return ONE"), check("a"), "def one(): return 1")
+    assert green == ["check(a)"]
+
+
+def test_a_cell_is_tried_alone_before_it_is_tried_with_all_cells_above_it(play):
+    cells = RIGHT, answer(WRONG), check("a"), answer("def b(): ...", "b"), check("b"), "def b(): return a()"
+    _, tried = play(*cells)
+    assert tried == 4
+
+
+def test_a_wrong_helper_below_the_check_is_tried_once(play):
+    assert play(answer(WITH_HELPER), check("a"), "def one(): return 0") == ([], 1)
+
+
+def test_a_correction_reaches_the_answer_through_a_helper_in_a_later_exercise(play):
+    green, _ = play(answer(f"ONE = 0\n{WITH_HELPER}"), check("a"), "ONE = 1", answer("def one(): return ONE", "b"))
+    assert green == ["check(a)"]
+
+
+def test_a_later_exercise_does_not_correct_the_helper_of_an_earlier_answer(play):
+    green, _ = play(answer(f"def one(): return 0\n{WITH_HELPER}"), check("a"), answer("def one(): return 1", "b"))
+    assert green == []
+
+
+def test_a_draft_is_also_tried_on_the_students_own_earlier_wrong_answer(play):
+    green, _ = play(answer(WRONG), check("a"), answer("def b(): ...", "b"), check("b"), "def b(): return a() + 1")
+    assert green == ["check(b)"]
+
+
+def test_the_lessons_own_code_is_not_a_draft(play):
+    green, _ = play(answer(WRONG), check("a"), RIGHT, given=[new_code_cell(RIGHT)])
+    assert green == []
+
+
+def test_a_draft_cannot_add_to_the_test_data_above_it(play):
+    green, _ = play(SETUP, answer(WRONG), check("a"), "EXPECTED.append(0)")
+    assert green == []
+
+
+def test_a_draft_may_reuse_a_name_of_the_lesson_that_the_check_does_not_need(play):
+    cells = answer(RIGHT), check("a"), "size = 0", answer("def b(): return size", "b"), check("b"), "size = 1"
+    green, _ = play(*cells, given=[new_code_cell("size = 0")])
+    assert green == ["check(a)", "check(b)"]
+
+
+def test_a_draft_may_reuse_a_name_that_an_earlier_model_solution_imports(play):
+    cells = answer(WRONG), check("a"), answer("def b(): return floor", "b"), check("b"), "floor = 1"
+    green, _ = play(*cells, model=f"from math import floor\n{RIGHT}")
+    assert green == ["check(b)"]
+
+
+def test_an_import_that_a_model_solution_repeats_costs_no_further_attempt(play):
+    cells = "from math import floor", answer(WRONG), check("a"), answer("def b(): return floor(0)", "b"), check("b")
+    assert play(*cells, model=f"from math import ceil, floor\n{RIGHT}") == ([], 2)
+
+
+def test_a_correction_counts_although_an_earlier_model_solution_defines_the_same_name(play):
+    cells = answer(WRONG), check("a"), answer("def b(): ...", "b"), check("b"), "def b(): return 1"
+    green, _ = play(*cells, model=f"{RIGHT}\nb = None")
+    assert green == ["check(b)"]
+
+
+def test_an_earlier_answer_that_the_lesson_wraps_can_be_corrected_for_a_later_check(mark):
+    cells = [answer("a = 1"), check("a"), new_code_cell("a = or_model(a)"), answer("b = 1", "b"), check("a, b")]
+    _, second = mark([*cells, new_code_cell("a = 2")], cells, ["success", "verdict", "success"])
+    assert (second[0], second[-1]) == ("success", "a = 2")
+
+
+def test_a_definition_in_the_cell_of_a_check_serves_later_checks(mark):
+    cells = [new_code_cell("b = 1\ncheck(a)", metadata=check("a").metadata), check("b")]
+    _, second = mark(cells, cells, ["success", "success"])
+    assert second == ["success", "b = 1"]
+
+
+def test_the_cell_of_a_later_check_is_not_a_draft(mark):
+    cells = [answer("a = []"), check("a"), new_code_cell("a.append(1)\ncheck(a)", metadata=check("b").metadata)]
+    first, _ = mark(cells, cells, ["verdict", "success", "success"])
+    assert first == ["verdict", "a = []"]
 
 
 def test_code_of_the_lesson_that_a_student_has_deleted_is_put_back(mark):
@@ -299,6 +387,17 @@ def test_an_old_mark_is_withdrawn_even_if_marking_is_interrupted_before_that_stu
         assignment.mark()
     assignment.give_back()
     assert "ann is not marked" in assignment.problems[0]
+
+
+def test_a_mark_stays_while_its_submission_is_moved_away(autogrades, tmp_path):
+    (tmp_path / "submitted/ann/02/02.ipynb").write_text("answers")
+    assignment = commands.Assignment(tmp_path, "02", 1)
+    assignment.mark()
+    (tmp_path / "submitted/ann").rename(tmp_path / "away")
+    assignment.mark()
+    (tmp_path / "away").rename(tmp_path / "submitted/ann")
+    assignment.mark()
+    assert len(autogrades) == 1
 
 
 def test_a_course_that_would_run_submissions_outside_containers_is_not_marked(autogrades, tmp_path):
