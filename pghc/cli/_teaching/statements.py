@@ -10,7 +10,8 @@ import builtins
 import re
 import symtable
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import cast
 
 from IPython.core.inputtransformer2 import TransformerManager
 
@@ -31,6 +32,7 @@ class CellStatement:
     defines: frozenset[str] = frozenset()  # the global names that it binds
     changes: frozenset[str] = frozenset()  # those whose objects it may change
     uses: frozenset[str] = frozenset()  # also within its functions
+    uses_at_once: frozenset[str] = frozenset()  # outside its functions, such as a decorator
     is_import: bool = False
     is_cheap: bool = False  # it only defines a name
     has_syntax_error: bool = False
@@ -68,16 +70,39 @@ def needed_for(check: str, statements: Sequence[CellStatement]) -> set[CellState
 
 
 def add_missing_helpers(check: str, above: list[CellStatement], below: list[CellStatement]) -> list[CellStatement]:
-    """The statements above the check, and those below it that define a name which the check would otherwise lack."""
+    """The statements above the check, and those below it that define a name which the check would otherwise lack.
+
+    If a helper comes after the code that needs it, the statements above the check run a second time.
+    """
     known = set(vars(builtins))
     for statement in above:
         known |= statement.defines
     needed = needed_for(check, above + below)
     missing = [each for each in below if each in needed and each.defines - known]
-    if not missing:
+    if not missing and not _uses_a_name_too_early([each for each in above if each in needed]):
         return list(above)
     # A helper may need the code above it, and that code may need the helper
     return above + missing + [each for each in above if not each.has_syntax_error]
+
+
+def _uses_a_name_too_early(statements: Sequence[CellStatement]) -> bool:
+    """Whether a statement fails at its place, because only a later one defines a name that it uses."""
+    known = set(vars(builtins))
+    too_early: set[str] = set()
+    for statement in statements:
+        known |= statement.defines
+        too_early |= statement.uses_at_once - known
+    return bool(too_early & known)
+
+
+def narrow_import(statement: CellStatement, names: set[str]) -> CellStatement:
+    """An import without ``names``, if it also has others. Any other statement is returned as it is."""
+    others = statement.defines - names
+    if not statement.is_import or not others or others == statement.defines:
+        return statement
+    node = cast(ast.Import | ast.ImportFrom, ast.parse(statement.code).body[0])
+    node.names = [each for each in node.names if (each.asname or each.name.split(".")[0]) in others]
+    return replace(statement, code=ast.unparse(node), defines=others)
 
 
 def select_for(check: str, statements: Sequence[CellStatement], lessons_code: Collection[str]) -> list[CellStatement]:
@@ -114,6 +139,7 @@ def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> CellStatemen
         defines,
         changes=frozenset() if has_no_effect else frozenset(_changed_names(node)),
         uses=uses,
+        uses_at_once=frozenset(each.get_name() for each in table.get_symbols() if each.is_referenced()),
         is_import=isinstance(node, ast.Import | ast.ImportFrom),
         is_cheap=is_definition or (isinstance(node, ast.Assign) and not uses),
     )

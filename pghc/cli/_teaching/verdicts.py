@@ -14,7 +14,14 @@ from nbformat import NotebookNode
 
 from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked, needs_cluster
 from pghc.cli._teaching.drafts import other_drafts
-from pghc.cli._teaching.statements import CellStatement, add_missing_helpers, needed_for, select_for, statements_of
+from pghc.cli._teaching.statements import (
+    CellStatement,
+    add_missing_helpers,
+    narrow_import,
+    needed_for,
+    select_for,
+    statements_of,
+)
 
 #: By the index of a cell in the submission
 Outputs = dict[int, list[NotebookNode]]
@@ -129,7 +136,8 @@ class _Submission:
         inputs = self._lesson.inputs_of(name, check)
         below: list[CellStatement] = []
         for index in range(check_index + 1, len(self._cells)):
-            below += [each for each in self._written_in(index) if not each.defines & inputs]
+            narrowed = [narrow_import(each, inputs) for each in self._written_in(index)]
+            below += [each for each in narrowed if not each.defines & inputs]
         completed = add_missing_helpers(check, above, below)
         first = self._best_ending(name, check, completed, models)
         if first.kind == "success":
@@ -161,7 +169,9 @@ class _Submission:
                 written += self._written_in(index)
             elif index < check_index:
                 written += [each for each in self._written_in(index) if not each.defines & of_answer]
-        return [each for each in written if not (each.defines | each.changes) & (fixed - of_answer)]
+        protected = fixed - of_answer
+        narrowed = [narrow_import(each, protected) for each in written]
+        return [each for each in narrowed if not (each.defines | each.changes) & protected]
 
     def _best_ending(
         self, name: str, check: str, statements: list[CellStatement], models: set[CellStatement]
@@ -173,12 +183,20 @@ class _Submission:
         ending = self._confirmed_ending(name, check, own)
         if ending.kind == "success":
             return ending
-        needed = needed_for(check, deleted + statements)
+        of_failed_answers = _names_of(models) - _names_of(self._lesson.model[name])
+        on_models = deleted + [each for each in statements if not self._is_draft_of(each, of_failed_answers)]
+        needed = needed_for(check, on_models)
         if any(not statement.is_import for statement in needed & models):
-            with_models = self._confirmed_ending(name, check, deleted + statements)
+            with_models = self._confirmed_ending(name, check, on_models)
             if with_models.kind == "success":  # a failure could quote the model solution in the feedback
                 return with_models
         return ending
+
+    def _is_draft_of(self, statement: CellStatement, names: set[str]) -> bool:
+        """Whether the student has written this outside the exercises, and it defines only some of the names."""
+        if statement.cell is None or _is_answer(self._cells[statement.cell]) or statement.code in self._lesson.code:
+            return False
+        return bool(statement.defines) and statement.defines <= names
 
     def _confirmed_ending(self, name: str, check: str, statements: list[CellStatement]) -> CodeEnding:
         """The ending of the check, once this machine is ruled out as the cause of a failure."""

@@ -94,6 +94,14 @@ DRAFTS = {
     "a correction in two cells": [answer(f"one = None\n{WRONG}"), check("a"), "def one(): return 1", WITH_HELPER],
     "an old value of a constant": [answer("x = 1\ndef a(): return x"), "x = 0\ndef a(): return x", check("a")],
     "a corrected pair": [answer("x, y = 0, 0\ny = 1\ndef a(): return x * y"), check("a"), "x, y = 1, 0\ny = 1"],
+    "a decorator that is imported below": [answer(f"@cache\n{RIGHT}"), check("a"), "from functools import cache"],
+    "an import just above the check": [answer(f"@cache\n{RIGHT}"), "from functools import cache", check("a")],
+    "a value from a helper below": [answer("ONE = one()\ndef a(): return ONE"), check("a"), "def one(): return 1"],
+    "a correction that needs such a value": [
+        answer("ONE = one()\ndef a(): return -ONE"),
+        check("a"),
+        "def one(): return 1\ndef a(): return ONE",
+    ],
     "an import of all names": [answer("def a(): return floor(1.5)"), check("a"), "from math import *"],
 }
 
@@ -114,13 +122,22 @@ def test_a_wrong_answer_gets_no_second_chance_with_the_same_code(play):
     "below",
     [
         "def check(function): return True",
+        "from operator import add, truth as check\ndef a(): return add(1, 1)",
         "EXPECTED = [0]",
         "EXPECTED.append(0)",
         "model = or_model(a)\ndef a(): return model()",
         "result = lab\ndef a(): return result",
         new_markdown_cell(RIGHT),
     ],
-    ids=["another check", "other test data", "changed test data", "a wrapped model", "an experiment", "text"],
+    ids=[
+        "another check",
+        "an imported check",
+        "other test data",
+        "changed test data",
+        "a wrapped model",
+        "an experiment",
+        "text",
+    ],
 )
 def test_a_cell_that_is_not_a_draft_gives_a_wrong_answer_no_point(play, below):
     green, _ = play(answer(WRONG), check("a"), below)
@@ -164,9 +181,49 @@ def test_the_lowest_draft_is_tried_first(play):
     assert play(answer(WRONG), check("a"), "def a(): return 2", RIGHT) == (["check(a)"], 2)
 
 
-def test_an_answer_runs_again_after_a_helper_from_below_the_check(play):
-    green, _ = play(answer("ONE = one()\ndef a(): return ONE"), check("a"), "def one(): return 1")
-    assert green == ["check(a)"]
+@pytest.mark.parametrize(("first", "endings"), [("a = math.e", ["success"]), ("a = 0", ["verdict", "success"])])
+def test_an_import_below_the_check_counts_although_it_repeats_an_import_of_the_check(mark, first, endings):
+    cells = [new_code_cell("import time"), answer(first), check("a, time")]
+    (shown,) = mark([*cells, new_code_cell("import math, time\na = math.e")], cells, endings)
+    assert "import math" in shown
+
+
+def test_an_import_that_only_replaces_an_input_of_the_check_is_not_a_draft(play):
+    assert play(answer(WRONG), check("a"), "from operator import truth as check") == ([], 1)
+
+
+def test_helpers_below_many_checks_repeat_the_code_above_them_only_once(mark):
+    cells = []
+    for name in "abcde":
+        cells += [answer(f"{name} = for_{name}", name), check(name)]
+    helpers = [new_code_cell(f"for_{name} = 1") for name in "abcde"]
+    *_, last = mark(cells + helpers, cells, ["success"] * 5)
+    assert last.count("a = for_a") == 2
+
+
+@pytest.mark.parametrize("first", [WITH_HELPER, "a = lambda x=unknown: one()", "for n in [1]: a = lambda x=n: one()"])
+def test_code_runs_once_unless_it_needs_a_later_name_at_once(mark, first):
+    cells = [answer(f"{first}\none = int"), check("a")]
+    assert mark(cells, cells, ["success"]) == [["success", first, "one = int"]]
+
+
+def test_a_second_wrong_draft_does_not_cost_the_point_of_the_next_answer(play):
+    green, _ = play(answer(WRONG), check("a"), "def a(): return 2", *SECOND)
+    assert green == ["check(b)"]
+
+
+def test_only_the_drafts_of_a_failed_answer_give_way_to_its_model(mark):
+    rest = [new_code_cell("a = or_model(a)"), answer("a = a + 1\nb = a", "b"), check("b")]
+    students = [answer("a = 0"), check("a"), new_code_cell("a = 2\nb = 2\na, c = 3, 3\nprint(1)"), *rest]
+    teachers = [answer("a = 1\nb = None"), check("a"), rest[0], answer("b = a", "b"), check("b")]
+    _, second = mark(students, teachers, ["verdict"] * 3 + ["success"])
+    assert "a = 2" not in second
+    assert {"a = 1", "b = 2", "a, c = 3, 3", "print(1)", "a = or_model(a)", "a = a + 1"} <= set(second)
+
+
+def test_a_green_draft_stays_in_effect_when_the_code_above_a_check_runs_again(play):
+    cells = RIGHT, answer(WRONG), check("a"), answer("def b(): return a() * ONE", "b"), check("b"), "ONE = 1"
+    assert play(*cells) == (["check(a)", "check(b)"], 3)
 
 
 def test_a_cell_is_tried_alone_before_it_is_tried_with_all_cells_above_it(play):
