@@ -52,6 +52,7 @@ class _TeachersLesson:
         self.given: dict[str, list[CellStatement]] = {}  # the same without the exercises
         self.model: dict[str, list[CellStatement]] = {}  # the exercises since the previous check, with their solutions
         self.exercises: dict[str, set[str]] = {}  # the grade_ids of those exercises
+        self.checked_names: set[str] = set()  # all that the checks use directly, so no helpers of a model solution
         exercises: set[str] = set()
         solved: list[CellStatement] = []
         given: list[CellStatement] = []
@@ -62,6 +63,8 @@ class _TeachersLesson:
                 self.solved[name], self.given[name], self.model[name] = list(solved), list(given), model
                 self.exercises[name] = exercises
                 model, exercises = [], set()
+                for statement in statements_of(cell.source):
+                    self.checked_names |= statement.uses
             if _is_answer(cell):
                 exercises.add(_nbgrader_metadata_of(cell)["grade_id"])
             if cell.cell_type == "code":
@@ -183,7 +186,7 @@ class _Submission:
         ending = self._confirmed_ending(name, check, own)
         if ending.kind == "success":
             return ending
-        of_failed_answers = _names_of(models) - _names_of(self._lesson.model[name])
+        of_failed_answers = (_names_of(models) & self._lesson.checked_names) - _names_of(self._lesson.model[name])
         on_models = deleted + [each for each in statements if not self._is_draft_of(each, of_failed_answers)]
         needed = needed_for(check, on_models)
         if any(not statement.is_import for statement in needed & models):

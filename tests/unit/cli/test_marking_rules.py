@@ -212,6 +212,13 @@ def test_a_second_wrong_draft_does_not_cost_the_point_of_the_next_answer(play):
     assert green == ["check(b)"]
 
 
+@pytest.mark.parametrize(("result", "expected"), [("a()", ["check(b)"]), ("0", [])])
+def test_a_helper_of_an_earlier_model_does_not_replace_the_students_helper(play, result, expected):
+    cells = answer(WRONG), check("a"), f"def one(): return {result}", answer("def b(): return one()", "b"), check("b")
+    green, _ = play(*cells, model=f"def one(): return 1 - {result}\n{RIGHT}")
+    assert green == expected
+
+
 def test_only_the_drafts_of_a_failed_answer_give_way_to_its_model(mark):
     rest = [new_code_cell("a = or_model(a)"), answer("a = a + 1\nb = a", "b"), check("b")]
     students = [answer("a = 0"), check("a"), new_code_cell("a = 2\nb = 2\na, c = 3, 3\nprint(1)"), *rest]
