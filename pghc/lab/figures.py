@@ -14,6 +14,7 @@ from pghc.lab.election import Observation
 from pghc.lab.plots import Message, Plot
 from pghc.lab.plots._deliveries import deliveries
 from pghc.lab.plots._histories import histories
+from pghc.lab.plots._regions import regions
 from pghc.lab.plots._replicated import replicated
 from pghc.lab.plots.sequence import sequence
 from pghc.lab.race import Race
@@ -37,6 +38,14 @@ class Figures:
     @property
     def _views(self) -> Mapping[str, View]:
         return {name: self._backend.view(name) for name in self._topology.names}
+
+    def regions(self, people: Mapping[str, str] | None = None, *, zookeeper: bool = False) -> Plot:
+        """The regions with their servers, and the links between them with the delays that they have without faults.
+
+        ``people``: by region, the name of its user. ``zookeeper``: also draw ZooKeeper's servers and their links.
+        """
+        known = {self._topology.region(name).name: person for name, person in (people or {}).items()}
+        return regions(self._topology, known, zookeeper=zookeeper)
 
     def spacetime(self, run: Run, first: int | None = None, entries: int = 5) -> Plot:
         """When entries of ``run`` were logged, written and seen, around the first anomaly or from ``first`` on.
