@@ -14,7 +14,8 @@ from tests.helpers import ROOT
 from tests.helpers.release import environment
 
 RELEASES = [
-    "c38fe18",
+    "1edb626",
+    pytest.param("c38fe18", marks=pytest.mark.exhaustive("an older release")),
     pytest.param("c40578d", marks=pytest.mark.exhaustive("an older release")),
     pytest.param("dea548e", marks=pytest.mark.exhaustive("an older release")),
     pytest.param("5e271eb", marks=pytest.mark.exhaustive("an older release")),
@@ -58,7 +59,8 @@ def test_a_released_program_continues_a_released_chain_in_turns_with_the_release
 @pytest.mark.parametrize(
     ("release", "page"),
     [
-        ("c38fe18", "README.md"),
+        ("1edb626", "README.md"),
+        pytest.param("c38fe18", "README.md", marks=pytest.mark.exhaustive("an older release")),
         pytest.param("c40578d", "README.md", marks=pytest.mark.exhaustive("an older release")),
         pytest.param("dea548e", "README.md", marks=pytest.mark.exhaustive("an older release")),
         pytest.param("5e271eb", "README.md", marks=pytest.mark.exhaustive("an older release")),
