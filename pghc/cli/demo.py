@@ -121,8 +121,8 @@ class Demo:
         verdict = run.verdict
         style = terminal.VERDICTS[verdict.valid]
         self.say(
-            f"{run.appends} appends were acknowledged: the database answered that they are done, after "
-            f"{run.latency_ms():.1f} ms in the median. PGHC recorded every request, every answer and every region's "
+            f"{run.appends} appends were acknowledged: the database answered that they are done, after a median of "
+            f"{run.latency_ms():.1f} ms. PGHC recorded every request, every answer and every region's "
             f"chain, and checks them: the chain is [{style}]{verdict.word}[/]."
         )
         if verdict.counts:

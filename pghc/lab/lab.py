@@ -369,10 +369,11 @@ class Lab:
         with progress_line.line(f"{name}: starting {clients} clients per region") as tell:
 
             def report(elapsed: float, acknowledged: int, failed: int) -> None:
-                tell(f"{name}: {acknowledged} appends after {elapsed:.1f} of {seconds:g} s, {failed} failed")
+                tell(f"{name} has {acknowledged} appends after {elapsed:.1f} of {seconds:g} s, and {failed} failed")
 
             done = runs.run(self.backend, writer, clients=clients, seconds=seconds, progress=report, **options)
-            tell(f"{name}: {done.appends} appends in {done.seconds:.1f} s, {done.latency_ms():.1f} ms in the median")
+            median = f"a median of {done.latency_ms():.1f} ms per append"
+            tell(f"{name} made {done.appends} appends in {done.seconds:.1f} s, with {median}")
         return done
 
     # Judging

@@ -43,7 +43,7 @@ class Race(Run):
     writes: list[Message] = field(default_factory=list, repr=False)
 
     def __repr__(self) -> str:
-        return f"{self.appends} appends in {self.seconds:.1f} s, {self.latency_ms():.0f} ms each in the median"
+        return f"{self.appends} appends in {self.seconds:.1f} s, with a median of {self.latency_ms():.0f} ms per append"
 
 
 def race(db: Database, append: Callable[[str], int], seconds: float, regions: Sequence[str]) -> Race:
