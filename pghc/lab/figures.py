@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import permutations
 
 from pghc.chain import Row
 from pghc.cluster import Backend
@@ -76,9 +77,12 @@ class Figures:
         db.settle()
         return plots.spacetime(self._topology.names, db.writes(table), ends="the row becomes visible")
 
-    def deliveries(self, region: str, runs: Mapping[str, Sequence[Message]]) -> Plot:
-        """The order in which ``region`` delivered a few writes. ``runs``: results of `Database.writes`, by name."""
-        return deliveries(self._topology.names, self._topology.region(region).name, runs)
+    def deliveries(self, region: str, runs: Mapping[str, Sequence[Message]], fault: str = "") -> Plot:
+        """The order in which ``region`` delivered a few writes. ``runs``: results of `Database.writes`, by name.
+
+        ``fault``: a few words, such as "the pod is away", if the region was down while all these writes were made.
+        """
+        return deliveries(self._topology.names, self._topology.region(region).name, runs, fault)
 
     def histories(self, named: Mapping[str, Sequence[Call]]) -> Plot:
         """Histories of one register by name, each with the order that makes it linearizable, or the reads that do not.
@@ -120,7 +124,7 @@ class Figures:
 
     def progress(self, lag: timeline.Lag, *faults: tuple[float, float, str]) -> Plot:
         """The newest entry on each server over time. ``faults``: (from, to, name) in the seconds of ``lag``."""
-        return plots.progress(lag.seconds, lag.has, faults, silent=lag.silent)
+        return plots.progress(lag.seconds, lag.has, faults, silent=lag.silent, regions=self._topology.names)
 
     def ladder(self, *runs: Run, heading: str = "", **named: Run) -> Plot:
         """Appends per second and verdict of each run, by the name of its writer or the one given here."""
@@ -148,14 +152,18 @@ class Figures:
         if anomaly.kind == "link" and len(names) >= 2:
             before, row = at[names[-2]], at[names[-1]]
             late = before.seen.get(row.origin, float("inf")) - row.seen[row.origin]
-            heading = f"{row.origin} wrote entry {row.label} as if entry {before.label} did not exist"
+            heading = f"{row.origin} did not build entry {row.label} on entry {before.label}"
             if 0 < late < float("inf"):
-                early = f"{late:.0f} ms too early: {row.origin} wrote entry"
-                heading = f"{early} {row.label} before entry {before.label} had arrived"
+                wrote = f"{row.origin} wrote entry {row.label}"
+                heading = f"{wrote}, but entry {before.label} only arrived there {late:,.0f} ms later"
             return [before.label, row.label], heading
         if anomaly.kind == "fork" and len(names) >= 2:
             names = [label for label in at if label.split()[0] == str(anomaly.zk_id)]  # the anomaly names only two
-            return names, f"{len(names)} entries claim place {anomaly.zk_id}: none of their writers knew of another"
+            heading = f"{len(names)} regions each wrote an entry {anomaly.zk_id}"
+            pairs = permutations([at[name] for name in names], 2)
+            if all(one.seen[one.origin] < other.seen.get(one.origin, float("inf")) for one, other in pairs):
+                heading += f" before any other entry {anomaly.zk_id} had arrived"
+            return names, heading
         return names, ""
 
 

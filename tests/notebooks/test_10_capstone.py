@@ -85,7 +85,7 @@ def append(connection, zk, node_id, request_id):
 
 def test_the_first_try_forks_although_each_append_has_its_own_number(lesson: Lesson) -> None:
     assert lesson.value("numbers") == [3, 4, 5, 6]
-    assert "The chain forks at 3" in lesson.shows("fork")
+    assert "entries have the number 3" in lesson.shows("fork")
     assert lesson.has_figure("fork")
     assert "It was: two entries claim one place" in lesson.shows("outcome")
 

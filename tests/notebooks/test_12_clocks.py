@@ -39,7 +39,7 @@ def test_only_vector_clocks_find_the_concurrent_pairs_of_the_figure(lesson: Less
     pairs = lesson.value("pairs.to_dict()")
     concurrent = {pair for pair, said in pairs["vector clock"].items() if said == "concurrent"}
     assert concurrent == {"Ben and Cleo", "Cleo and Dan"}
-    assert "2 are concurrent" in lesson.shows("run")
+    assert "leave 2 concurrent" in lesson.shows("run")
     assert pairs["wall clock"]["Cleo and Eve"] == "after"
     assert pairs["Lamport clock"]["Cleo and Dan"] == "before"
     for pair in pairs["vector clock"].keys() - concurrent:

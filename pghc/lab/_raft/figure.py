@@ -12,12 +12,10 @@ from matplotlib.patches import Patch, Rectangle
 
 from pghc.lab._raft.entries import RaftEntry
 from pghc.lab._raft.moments import Moment, ShownServer
-from pghc.lab.colours import GREY, INK, RED
+from pghc.lab.colours import _TERMS, GREY, INK, RED
 from pghc.lab.plots._marks import legend_below
 from pghc.lab.plots.base import Plot
 
-#: By term. Each box also names its term, so the colour is only a help.
-_TINTS = ("#CFE6F5", "#FBE7B5", "#CDEBDD", "#EFD5E4", "#E3E3E3")
 _SNAPSHOT = "#BBBBBBA0"  # a veil over the entries
 #: Widths in inches: of the figure, and of the names to the left of the boxes.
 _FIGURE, _NAMES = 9.0, 1.3
@@ -166,7 +164,7 @@ def _draw_entry(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed
     if not entry.request:
         axes.text(index + 0.5, row, "snap-\nshot", ha="center", va="center", fontsize=7, color="#666666")
         return
-    tint = _TINTS[(entry.term - 1) % len(_TINTS)]
+    tint = _TERMS[(entry.term - 1) % len(_TERMS)]
     edge, width = (INK, 2.2) if committed else (GREY, 0.8)
     axes.add_patch(Rectangle((index + 0.06, row - 0.4), 0.88, 0.8, facecolor=tint, edgecolor=edge, linewidth=width))
     axes.text(index + 0.5, row - 0.01, entry.request, ha="center", fontsize=8.5, color=INK)

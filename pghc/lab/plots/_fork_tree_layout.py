@@ -68,7 +68,7 @@ def lay_out(graph: nx.DiGraph[Row], first: int = 1, last: int | None = None, nod
         entries=entries,
         branch_count=len({at.y for at in positions.values()}),
         heading=_heading(graph, forks, strays),
-        description=f"{len(rows)} entries, {len(forks)} places with more than one claim, {len(strays)} broken links",
+        description=f"{len(rows)} entries, {len(forks)} repeated numbers, {len(strays)} wrong hashes",
     )
 
 
@@ -148,16 +148,16 @@ def _heading(graph: nx.DiGraph[Row], forks: Mapping[int, int], strays: Sequence[
     """The first fork in words, or else the first broken link. ``forks``: the count of entries by forked zk_id."""
     if forks:
         zk_id = min(forks)
-        return f"The chain forks at {zk_id}: {forks[zk_id]} entries claim one place"
+        return f"The chain forks, because {forks[zk_id]} entries have the number {zk_id}"
     if strays:
-        return f"The chain breaks at {strays[0].zk_id}: {_why_stray(graph, strays[0])}"
+        return f"The chain breaks at entry {strays[0].zk_id}, {_why_stray(graph, strays[0])}"
     if graph.number_of_nodes() == 0:
         return "The chain is empty"
-    return "One chain: each entry was made after the one before it"
+    return "The entries form one chain, in which each is built on the one before it"
 
 
 def _why_stray(graph: nx.DiGraph[Row], row: Row) -> str:
     """Why the chain breaks at this row: the row skips its predecessor, or its hash follows from no entry."""
     if graph.in_degree(row) or _follows_root(row):
-        return "its writer had not seen the entry before it"
-    return "its hash follows from no earlier entry"
+        return f"which was not built on entry {row.zk_id - 1}"
+    return "whose hash follows from no earlier entry"

@@ -8,7 +8,7 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
 from pghc.lab._register import Call, contradicting_reads, explanation, linearization
-from pghc.lab.colours import COLOURS, GREY, INK, RED
+from pghc.lab.colours import _PLAIN, GREY, INK, RED
 from pghc.lab.plots._marks import legend_below, write
 from pghc.lab.plots.base import HALO, Plot, bare
 
@@ -48,7 +48,8 @@ def _heading(verdicts: Sequence[bool]) -> str:
         return "The history is linearizable" if verdicts[0] else "The history is not linearizable"
     if all(verdicts):
         return "Each history is linearizable"
-    return f"Linearizable histories: {sum(verdicts)} of {len(verdicts)}"
+    wrong = verdicts.count(False)
+    return f"{wrong} of the {len(verdicts)} histories {'is' if wrong == 1 else 'are'} not linearizable"
 
 
 def _clients(calls: Sequence[Call]) -> list[str]:
@@ -62,7 +63,7 @@ def _draw(axes: Axes, calls: Sequence[Call], order: Sequence[Call] | None) -> No
     wrong = contradicting_reads(calls) if order is None else []
     for call in calls:
         lane = clients.index(call.client)
-        _draw_call(axes, call, places, -lane, RED if call in wrong else COLOURS[lane % len(COLOURS)])
+        _draw_call(axes, call, places, -lane, RED if call in wrong else _PLAIN)
     if order:
         heights = [-clients.index(call.client) for call in order]
         moments = _moments(order, places)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from pghc.lab.colours import INK
+from pghc.lab.colours import _HELD
 from pghc.lab.plots._marks import write
 from pghc.lab.writes import Message
 
@@ -28,18 +28,14 @@ def held_back(messages: Sequence[Message]) -> dict[tuple[str, str], float]:
 
 
 def draw_wait(axes: Axes, label: str, arrived: float, delivered: float, height: float, colour: str) -> None:
-    """Draw a write's hold-back as a bar along a region's line, from a hollow mark to a filled one."""
-    axes.plot([arrived, delivered], [height, height], color=colour, linewidth=8, alpha=0.35, solid_capstyle="butt")
+    """Draw a write's hold-back as a bar along a region's line, from its arrival to its delivery."""
+    axes.plot([arrived, delivered], [height, height], color=_HELD, linewidth=8, solid_capstyle="butt")
     axes.plot(arrived, height, "o", color="white", markeredgecolor=colour, markeredgewidth=1.5, markersize=8, zorder=4)
-    axes.plot(delivered, height, "o", color=colour, markersize=8, zorder=4)
+    axes.plot(delivered, height, "|", color=colour, markersize=14, markeredgewidth=2, zorder=4)
     text = f"{label} is held back for {delivered - arrived:,.0f} ms"
-    write(axes, text, ((arrived + delivered) / 2, height), (0, -20), colour=colour, ha="center", va="top")
+    write(axes, text, ((arrived + delivered) / 2, height), (0, -9), 9, colour, ha="center", va="top")
 
 
-def wait_keys() -> list[tuple[Line2D, str]]:
-    """The marks of `draw_wait`, for a legend."""
-    return [
-        (Line2D([], [], marker="o", color="white", markeredgecolor=INK, linestyle="none"), "arrival"),
-        (Line2D([], [], color=INK, linewidth=8, alpha=0.35, solid_capstyle="butt"), "held back"),
-        (Line2D([], [], marker="o", color=INK, linestyle="none"), "delivery: readers see the row"),
-    ]
+def wait_key() -> Line2D:
+    """The bar of `draw_wait`, for a legend."""
+    return Line2D([], [], color=_HELD, linewidth=8, solid_capstyle="butt", label="has arrived, but is held back")

@@ -8,11 +8,11 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
 from pghc.lab._broadcast_properties import Delivered, first_broken
-from pghc.lab.colours import COLOURS, GREY, INK, MARKERS
+from pghc.lab.colours import COLOURS, INK, MARKERS
 from pghc.lab.election import Observation
-from pghc.lab.plots._marks import legend_below
-from pghc.lab.plots.base import Plot, bare, shade
-from pghc.lab.plots.sequence import _draw_leaders
+from pghc.lab.plots._marks import colour_of, legend_below
+from pghc.lab.plots.base import Plot, bare
+from pghc.lab.plots.sequence import _draw_fault, _draw_leaders
 
 
 def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: Delivered) -> Plot:
@@ -24,7 +24,7 @@ def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: De
     leaders.sharex(counts)
     leaders.tick_params(labelbottom=False)
     _draw_leaders(leaders, regions, seen.leaders, end)
-    shade(counts, [(seen.began, seen.ended, fault)])
+    _draw_fault(counts, seen, fault)
     _draw_counts(counts, regions, seen)
     counts.set_xlim(0, 1.02 * end)
     _draw_sequences(sequences, delivered)
@@ -54,7 +54,7 @@ def _draw_sequences(axes: Axes, delivered: Delivered) -> None:
     regions = list(delivered)
     top = delivered[regions[0]]
     for row, messages in enumerate(delivered.values()):
-        colours = [_colour_of_sender(name, regions) for name in messages]
+        colours = [colour_of(name, regions) for name in messages]
         axes.bar(range(1, len(messages) + 1), 0.8, width=1, bottom=row - 0.4, color=colours)
         for place, (name, above) in enumerate(zip(messages, top, strict=False), 1):
             if name != above:
@@ -65,8 +65,3 @@ def _draw_sequences(axes: Axes, delivered: Delivered) -> None:
     axes.margins(x=0)
     axes.set_xlabel("the messages in the order of delivery, each in the colour of its sender", fontsize=9)
     bare(axes)
-
-
-def _colour_of_sender(name: str, regions: Sequence[str]) -> str:
-    senders = [region for region in regions if name.startswith(region)]
-    return COLOURS[regions.index(max(senders, key=len))] if senders else GREY

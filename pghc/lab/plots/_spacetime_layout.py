@@ -231,7 +231,7 @@ class _Placer:
             logged_at = self._on_log(message.logged)
         tag = None
         if is_tagged:
-            tag = Tag(message.label, is_below=message.origin == self._regions[-1])
+            tag = Tag(_name(message), is_below=message.origin == self._regions[-1])
         paths = [self._path(message, at, region) for region in self._regions if region != message.origin]
         return Write(message.label, region_index, at, logged_at, message.label in self._wrong, tag, paths)
 
@@ -263,12 +263,12 @@ class _Placer:
 
     def _arrival_tag(self, message: Message, region: str, *, is_wrong: bool) -> Tag | None:
         """The label of an arrival that explains a wrong order, a fork or a hold-back. Other arrivals have none."""
-        text = f"{message.label} arrives"
+        text = f"{_name(message)} arrives"
         if is_wrong:
             return Tag(text, is_below=True)
         if message.label in self._rivals:
             comes_from_above = self.heights[region] < self.heights[message.origin]
-            return Tag(text, is_below=comes_from_above)
+            return Tag(f"from {message.origin}", is_below=comes_from_above)
         if region in self._holding_regions and (message.label, region) not in self._held:
             return Tag(text, is_below=False)
         return None
@@ -280,6 +280,12 @@ class _Placer:
     def _on_log(self, moment: float) -> Position:
         """The position of ``moment`` on the log's lane."""
         return Position(moment - self._start, LOG_HEIGHT)
+
+
+def _name(message: Message) -> str:
+    """A write's name for readers. The label of a chain's entry is its number, and in a fork also its region."""
+    number = message.label.removesuffix(f" {message.origin}")
+    return f"entry {number}" if number.isdigit() else message.label
 
 
 def _fate(message: Message, region: str, waits: Times) -> Fate:
@@ -334,8 +340,8 @@ def _refusal_heading(messages: Sequence[Message], waits: Times) -> str:
     waiting = dict.fromkeys(label for label, _region in waits)
     behind = [label for label in waiting if label not in refused]
     if behind:
-        findings.append(f"{', '.join(behind)} waits behind")
-    return "; ".join(findings)
+        findings.append(f"{' and '.join(behind)} had to wait")
+    return ", and ".join(findings)
 
 
 def _order_heading(messages: Sequence[Message], inverted: Sequence[_Inversion], held: Times) -> str:
@@ -345,8 +351,8 @@ def _order_heading(messages: Sequence[Message], inverted: Sequence[_Inversion], 
     if inverted:
         first = inverted[0]
         if math.isinf(first.ms):
-            return f"{first.region} shows {first.later}, and has not seen {first.earlier}"
-        return f"{first.region} shows {first.later} {first.ms:,.0f} ms before {first.earlier}"
+            return f"In {first.region}, “{first.later}” is visible, but “{first.earlier}” has not arrived"
+        return f"In {first.region}, “{first.later}” became visible {first.ms:,.0f} ms before “{first.earlier}”"
     same = "Every region saw the writes in the same order"
     if held:
         label, region = next(iter(held))

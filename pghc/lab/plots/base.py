@@ -14,11 +14,11 @@ from matplotlib.figure import Figure
 from matplotlib.patheffects import withStroke
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
 
-from pghc.lab.colours import INK
+from pghc.lab.colours import _FAULT, INK
 from pghc.lab.plots._marks import write
 
 HALO = [withStroke(linewidth=2.5, foreground="white")]  # keeps a label legible over a line
-SHADES = ("#EEDDCC", "#E4EEF6")  # of different brightness, so that they also differ in black and white
+SHADES = (_FAULT, "#F8F1E9")  # of different brightness, so that they also differ in black and white
 
 
 class Plot(Figure):
@@ -31,7 +31,7 @@ class Plot(Figure):
     def state(self, heading: str, alt: str) -> Plot:
         """Set the title, which is the conclusion, and the text alternative."""
         self.heading, self.alt = heading, f"{heading}. {alt}"
-        shown = fill(heading, int(8 * self.get_figwidth()))
+        shown = fill(heading, int(8.8 * self.get_figwidth()), break_on_hyphens=False)
         self.suptitle(shown, x=0.01, ha="left", fontsize=12, fontweight="bold", color=INK)
         return self
 
@@ -88,4 +88,4 @@ def shade(axes: Axes, faults: Iterable[tuple[float, float, str]]) -> None:
 def tag(axes: Axes, text: str, x: float, y: float, colour: str, *, below: bool) -> None:
     """Label a point."""
     offset, side = ((2, -7), "top") if below else ((2, 7), "bottom")
-    write(axes, text, (x, y), offset, colour=colour, va=side, zorder=5, path_effects=HALO)
+    write(axes, text, (x, y), offset, 9, colour, va=side, zorder=5, path_effects=HALO)

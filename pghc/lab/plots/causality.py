@@ -10,9 +10,9 @@ import networkx as nx
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from pghc.lab.colours import COLOURS, INK, MARKERS, RED
+from pghc.lab.colours import _PLAIN, GREY, INK, RED
 from pghc.lab.plots._happens_before_layout import Edge, Event, WrongOrder, lay_out
-from pghc.lab.plots._marks import arrow, legend_below, write
+from pghc.lab.plots._marks import arrow, bridge, key, legend_below, write
 from pghc.lab.plots.base import HALO, Plot, bare
 from pghc.verify.promises import GUARANTEES, MODELS, Kept, Operation
 
@@ -44,10 +44,10 @@ def happens_before(
     ``wrong``: pairs that happened in this order and should have had the other one; their arrow is red, with a cross.
     """
     diagram = lay_out(causes(events, edges), lanes, events, list(wrong))
-    plot = Plot(9, 1.2 + 0.9 * len(lanes))
+    plot = Plot(9, 1.6 + 0.9 * len(lanes))
     axes = plot.subplots()
     for index in range(len(lanes)):
-        axes.axhline(-index, color="#DDDDDD", linewidth=8, zorder=0)
+        axes.axhline(-index, color="#EEEEEE", linewidth=8, zorder=0)
     for edge in diagram.edges:
         _draw_edge(axes, edge)
     for wrong_order in diagram.wrong_orders:
@@ -59,17 +59,17 @@ def happens_before(
     axes.set_xlabel("later events are further right, not to scale", fontsize=9)
     axes.margins(x=0.1)
     axes.set_ylim(-len(lanes) + 0.25, 0.6)
+    keys = [key("an event", "o", _PLAIN, 9), key("a message"), key("the next event on a line", colour=GREY)]
     if diagram.wrong_orders:
-        key = Line2D([], [], color=RED, linewidth=2.4, marker="x", markersize=9, label="shown in the wrong order")
-        legend_below(plot, handles=[key])
+        keys.append(key("shown in the wrong order", "X", RED, 9))
+    rule = "A happens before B if a path of arrows leads from A to B. With no path either way, they are concurrent."
+    legend_below(plot, handles=keys, ncols=len(keys), title=rule, title_fontsize=9)
     bare(axes)
     return plot.state(heading or diagram.heading, f"Happens-before graph: {diagram.description}")
 
 
 def _draw_edge(axes: Axes, edge: Edge) -> None:
-    width = 1.6 if edge.is_message else 1.0
-    bend = -0.1 if edge.is_bent else 0
-    arrow(axes, edge.start, edge.end, INK, linewidth=width, connectionstyle=f"arc3,rad={bend}")
+    bridge(axes, edge.start, edge.end, INK if edge.is_message else GREY, linewidth=1.4)
 
 
 def _draw_wrong_order(axes: Axes, order: WrongOrder) -> None:
@@ -78,12 +78,10 @@ def _draw_wrong_order(axes: Axes, order: WrongOrder) -> None:
 
 
 def _draw_event(axes: Axes, event: Event) -> None:
-    marker = MARKERS[event.lane_index % len(MARKERS)]
-    lane_colour = COLOURS[event.lane_index % len(COLOURS)]
-    colour, ink = (RED, RED) if event.is_wrong else (lane_colour, INK)
+    colour, ink = (RED, RED) if event.is_wrong else (_PLAIN, INK)
     offset = (0, 9) if event.has_label_above else (0, -17)
-    axes.plot(event.at.x, event.at.y, marker, color=colour, markersize=11, zorder=3)
-    write(axes, event.name, event.at, offset, colour=ink, ha="center", path_effects=HALO, zorder=4)
+    axes.plot(event.at.x, event.at.y, "o", color=colour, markersize=11, zorder=3)
+    write(axes, event.name, event.at, offset, 9, ink, ha="center", path_effects=HALO, zorder=4)
 
 
 def _label_lanes(axes: Axes, lanes: Sequence[str]) -> None:
@@ -113,8 +111,8 @@ def calls(judged: Mapping[str, Kept], heading: str = "") -> Plot:
         _draw_panel(axes, _bars(kept, lanes), lanes)
         axes.set_title(fill(_panel_title(name, kept), 110), x=0, ha="left", fontsize=10, color=INK)
     if any(kept.why_no_more for kept in judged.values()):
-        key = Line2D([], [], color=RED, linewidth=5, label="these calls contradict a guarantee that the history breaks")
-        legend_below(plot, handles=[key])
+        red = Line2D([], [], color=RED, linewidth=5, label="these calls contradict a guarantee that the history breaks")
+        legend_below(plot, handles=[red])
     description = "; ".join(f"{name}: {kept}" for name, kept in judged.items())
     alt = f"Calls and answers in the order of time, what contradicts in red. {description}"
     return plot.state(heading or _calls_heading(judged), alt)
@@ -141,7 +139,7 @@ def _calls_heading(judged: Mapping[str, Kept]) -> str:
     if len(linearizable) == len(judged):
         return "Every history is linearizable"
     if len(linearizable) == 1:
-        return f"Of {len(judged)} histories only that of “{linearizable[0]}” is linearizable"
+        return f"Only the history with “{linearizable[0]}” is linearizable"
     return f"{len(linearizable)} of {len(judged)} histories are linearizable"
 
 
@@ -188,8 +186,7 @@ def _draw_panel(axes: Axes, bars: Sequence[_Bar], lanes: Sequence[str]) -> None:
 
 def _draw_bar(axes: Axes, bar: _Bar) -> None:
     height = -bar.lane_index
-    lane_colour = COLOURS[bar.lane_index % len(COLOURS)]
-    colour, width, tick_width = (RED, 5, 2) if bar.is_wrong else (lane_colour, 3, 1)
+    colour, width, tick_width = (RED, 5, 2) if bar.is_wrong else (_PLAIN, 3, 1)
     axes.plot(
         [bar.start, bar.end],
         [height, height],

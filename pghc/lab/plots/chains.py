@@ -6,12 +6,13 @@ from collections.abc import Iterable, Sequence
 
 import networkx as nx
 from matplotlib.axes import Axes
+from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
 from pghc.chain import Row, link
 from pghc.lab.colours import COLOURS, INK, MARKERS, RED
-from pghc.lab.plots._fork_tree_layout import Entry, Link, lay_out
-from pghc.lab.plots._marks import legend_below, write_hash
+from pghc.lab.plots._fork_tree_layout import Entry, Link, Tree, lay_out
+from pghc.lab.plots._marks import key, legend_below, write_hash
 from pghc.lab.plots._position import Position
 from pghc.lab.plots.base import Plot, bare
 
@@ -45,7 +46,7 @@ def fork_tree(
     ``nodes``: the node_ids in the order of their colours; by default by name.
     """
     tree = lay_out(ancestry(rows), first, last, nodes)
-    plot = Plot(9, 1.5 + 0.75 * max(tree.branch_count, 2))
+    plot = Plot(9, 1.8 + 0.75 * max(tree.branch_count, 2))
     axes = plot.subplots()
     if tree.root is not None:
         _draw_root(axes, tree.root)
@@ -54,18 +55,18 @@ def fork_tree(
     for entry in tree.entries:
         _draw_entry(axes, entry)
     if tree.writers:
-        _draw_legend(plot, axes, tree.writers)
+        _draw_legend(plot, tree)
     axes.set_yticks([])
     axes.margins(x=0.06, y=0.3)
     axes.xaxis.set_major_locator(MaxNLocator(integer=True))
-    axes.set_xlabel("zk_id")
+    axes.set_xlabel("the entry's number (zk_id); below each entry is the start of its hash", fontsize=9)
     bare(axes)
     return plot.state(heading or tree.heading, f"Tree of entries by the hash they follow: {tree.description}")
 
 
 def _draw_root(axes: Axes, at: Position) -> None:
     axes.plot(at.x, at.y, "s", color="white", markeredgecolor=INK, markersize=10, zorder=3)
-    axes.annotate("empty", at, xytext=(0, -11), textcoords="offset points", fontsize=7, ha="center", va="top")
+    axes.annotate("empty\nchain", at, xytext=(0, -11), textcoords="offset points", fontsize=7, ha="center", va="top")
 
 
 def _draw_link(axes: Axes, placed: Link) -> None:
@@ -92,8 +93,14 @@ def _draw_entry(axes: Axes, entry: Entry) -> None:
     write_hash(axes, entry.row, entry.at.y, RED if entry.is_wrong else INK)
 
 
-def _draw_legend(plot: Plot, axes: Axes, writers: Sequence[str]) -> None:
-    for index, writer in enumerate(writers):
-        marker = MARKERS[index % len(MARKERS)]
-        axes.plot([], [], marker, color=COLOURS[index % len(COLOURS)], label=writer, linestyle="none")
-    legend_below(plot, ncols=min(len(writers), 5))
+def _draw_legend(plot: Plot, tree: Tree) -> None:
+    keys = []
+    for index, writer in enumerate(tree.writers):
+        keys.append(key(f"written by {writer}", MARKERS[index % len(MARKERS)], COLOURS[index % len(COLOURS)], 8))
+    keys.append(key("leads to an entry that is built on this one"))
+    if any(entry.is_wrong for entry in tree.entries):
+        meaning = "shares its number, or is not built on the number before"
+        keys.append(key(meaning, "o", RED, 9, markerfacecolor="white", markeredgewidth=2))
+    if any(each.bend is not None for each in tree.links):
+        keys.append(Line2D([], [], color=RED, linewidth=2.2, linestyle="--", label="skips a number"))
+    legend_below(plot, handles=keys, ncols=2 if len(keys) > 4 else 4, columnspacing=1)

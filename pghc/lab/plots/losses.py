@@ -99,7 +99,7 @@ def _draw_note(axes: Axes, text: str, seconds: float, height: float, points: int
 
 def _heading(region: str, late: Sequence[float], missing: Sequence[str]) -> str:
     if missing:
-        return f"{region} lost forever, with its primary's disk: {', '.join(missing)}"
+        return f"{region} lost a disk, and {len(missing)} of its entries did not come back"
     if late:
-        return f"{region} lost {len(late)} entries with a disk; the log gave them back {max(late):.1f} s later"
-    return f"A replica of {region} had all that its primary lost"
+        return f"{region} lost {len(late)} entries with a disk, and the log gave them back {max(late):.1f} s later"
+    return f"A replica of {region} already had every entry of the lost primary"

@@ -8,7 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from matplotlib.ticker import MaxNLocator
 
-from pghc.lab.colours import COLOURS, INK, RED, STYLES
+from pghc.lab.colours import _PLAIN, INK, RED, STYLES
+from pghc.lab.plots._marks import colour_of
 from pghc.lab.plots.base import Plot, bare, shade
 
 #: From when to when something was broken, in seconds, and its name.
@@ -16,28 +17,30 @@ Fault = tuple[float, float, str]
 
 
 def _draw_steps(
-    plot: Plot, seconds: Sequence[float], values: Mapping[str, Sequence[float]], silent: Mapping[str, Sequence[bool]]
-) -> None:
+    plot: Plot, seconds: Sequence[float], values: Mapping[str, Sequence[float]], silent: Mapping[str, Sequence[bool]],
+    regions: Sequence[str] = (),
+) -> None:  # fmt: skip
     """One stepped line per server. While a server did not answer, it has a bar at the bottom instead."""
     [axes] = plot.axes
     for number, (name, series) in enumerate(values.items()):
+        colour = colour_of(name, regions)
         heard = [math.nan if mute else value for value, mute in zip(series, silent.get(name) or [False] * len(series),
                  strict=True)]  # fmt: skip
-        axes.step(seconds, heard, where="post", color=COLOURS[number % 5], linestyle=STYLES[number % 5], linewidth=1.8,
+        axes.step(seconds, heard, where="post", color=colour, linestyle=STYLES[number % 5], linewidth=1.8,
                   label=name)  # fmt: skip
         if any(silent.get(name, ())):  # the other lines would cover the gap in this one
             bar = [0.015 * (number + 1) if mute else math.nan for mute in silent[name]]
             axes.plot(
                 seconds,
                 bar,
-                color=COLOURS[number % 5],
+                color=colour,
                 linewidth=6,
                 solid_capstyle="butt",
                 transform=axes.get_xaxis_transform(),
                 label=f"{name}: no answer",
             )
     if values:
-        plot.legend(loc="outside right upper", fontsize=8, frameon=False)
+        plot.legend(loc="outside right center", fontsize=8, frameon=False)
     axes.set_xlabel("seconds")
     axes.set_ylim(bottom=0)
     axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
@@ -57,20 +60,25 @@ def lag(
     worst = max(((name, max(values, default=0.0)) for name, values in behind.items()), key=lambda each: each[1],
                 default=("", 0.0))  # fmt: skip
     if not heading:
-        heading = f"{worst[0]} fell {worst[1]:,.0f} {unit} behind" if worst[1] > 0 else "No server fell behind"
+        heading = f"The server “{worst[0]}” fell {worst[1]:,.0f} {unit} behind"
+        if worst[1] <= 0:
+            heading = "No server fell behind"
     words = ", ".join(f"{name} at most {max(values, default=0):,.0f}" for name, values in behind.items())
     return plot.state(heading, f"Lag over {max(seconds, default=0):.1f} s in {unit}: {words}")
 
 
 def progress(
     seconds: Sequence[float], has: Mapping[str, Sequence[int]], faults: Iterable[Fault] = (), heading: str = "",
-    silent: Mapping[str, Sequence[bool]] | None = None,
+    silent: Mapping[str, Sequence[bool]] | None = None, regions: Sequence[str] = (),
 ) -> Plot:  # fmt: skip
-    """The number of the newest entry on each server. ``silent``: by server, at which moments it did not answer."""
+    """The number of the newest entry on each server, in the colour of its region if ``regions`` lists that.
+
+    ``silent``: by server, at which moments it did not answer.
+    """
     plot, faults = Plot(9, 3.6), list(faults)
     axes = plot.subplots()
     shade(axes, faults)
-    _draw_steps(plot, seconds, has, silent or {})
+    _draw_steps(plot, seconds, has, silent or {}, regions)
     axes.set_ylabel("newest entry there")
     last = {name: values[-1] for name, values in has.items() if values}
     words = ", ".join(f"{name} {value:,}" for name, value in last.items())
@@ -84,19 +92,19 @@ def _progress_heading(seconds: Sequence[float], has: Mapping[str, Sequence[int]]
     if not last:
         return "No server was asked"
     apart = max(last) - min(last)
-    end = f"in the end all have {'about ' if apart else ''}{max(last):,}"
+    end = f"In the end, all servers had reached entry {min(last):,}"
     if apart > max(last) / 20:
-        end = f"in the end they are {apart:,} apart"
+        end = f"In the end, the servers were {apart:,} entries apart"
     if not faults:
-        return f"{end[0].upper()}{end[1:]}"
-    begin, until, name = faults[0]
+        return end
+    begin, until, _name = faults[0]
     during = [place for place, second in enumerate(seconds) if begin <= second <= until]
     gained = {server: values[during[-1]] - values[during[0]] if during else 0 for server, values in has.items()}
     slow = min(gained, key=gained.__getitem__)
     most = max(gained.values())
     if most == gained[slow]:
-        return f"{name}: every server got {most:,} entries meanwhile; {end}"
-    return f"{name}: {slow} got {gained[slow] or 'no'} entries while others got up to {most:,}; {end}"
+        return f"Every server got {most:,} entries during the fault. {end}"
+    return f"During the fault, {slow} got {gained[slow] or 'no'} entries, while another server got {most:,}. {end}"
 
 
 def times_given(sequences: Mapping[str, Sequence[int]], heading: str = "") -> Plot:
@@ -113,20 +121,20 @@ def times_given(sequences: Mapping[str, Sequence[int]], heading: str = "") -> Pl
         left_out = [number for number in range(1, max(given, default=0) + 1) if number not in count]
         for number, times in count.items():
             bad = times > 1
-            axes.plot([number] * times, range(1, times + 1), "X" if bad else "o", color=RED if bad else COLOURS[0],
+            axes.plot([number] * times, range(1, times + 1), "X" if bad else "o", color=RED if bad else _PLAIN,
                       markersize=7, linestyle="none")  # fmt: skip
         for number in left_out:
             axes.plot(number, 0.2, "|", color=RED, markersize=12, markeredgewidth=2.5)
         parts = [f"{len(twice)} of {len(count)} numbers more than once"] if twice else []
         parts += [f"left out {len(left_out)} of the numbers up to {max(given)}"] if left_out else []
         told = " and ".join(parts) if parts else f"each of {len(count)} numbers once"
-        said.append(f"{name} {'gave ' if twice or not left_out else ''}{told}")
+        said.append(f"The run “{name}” {'gave ' if twice or not left_out else ''}{told}")
         words.append(f"{name}: {len(given)} answers, {len(twice)} numbers more than once, {len(left_out)} left out")
-        axes.set_title(f"{name}: {told}", x=0, ha="left", fontsize=10, color=RED if parts else INK)
+        axes.set_title(said[-1], x=0, ha="left", fontsize=10, color=RED if parts else INK)
         axes.set_ylim(0, max([3, *count.values()]) + 0.6)
         axes.set_yticks([1, *([max(count.values())] if twice else [])])
         bare(axes, left=True)
     every[-1].xaxis.set_major_locator(MaxNLocator(integer=True))
     every[-1].set_xlabel("number (red cross: given more than once; red stroke: left out)")
     plot.supylabel("times given", fontsize=9)
-    return plot.state(heading or "; ".join(said) or "Nothing was given", f"Dots by number. {'; '.join(words)}")
+    return plot.state(heading or ". ".join(said) or "Nothing was given", f"Dots by number. {'; '.join(words)}")

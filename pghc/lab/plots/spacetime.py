@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from matplotlib.axes import Axes
-from matplotlib.lines import Line2D
 
-from pghc.lab.colours import COLOURS, GREY, INK, MARKERS, RED
-from pghc.lab.plots._hold_back import draw_wait, held_back, wait_keys
-from pghc.lab.plots._marks import legend_below, write
+from pghc.lab.colours import COLOURS, GREY, RED
+from pghc.lab.plots._hold_back import draw_wait, held_back, wait_key
+from pghc.lab.plots._marks import bridge, key, legend_below
 from pghc.lab.plots._spacetime_layout import LOG_HEIGHT, Diagram, Fate, Path, Span, Write, lay_out
-from pghc.lab.plots.base import Plot, bare, tag
+from pghc.lab.plots.base import Plot, bare, shade, tag
 from pghc.lab.writes import Message
 
 LOG = "ZooKeeper's log"
@@ -41,15 +40,15 @@ def spacetime(
     axes = plot.subplots()
     _draw_lanes(axes, lanes)
     if diagram.cut is not None:
-        _draw_cut(axes, diagram.cut)
+        shade(axes, [(*diagram.cut, "the links are cut")])
     for each in diagram.writes:
         _draw_write(axes, each)
     axes.set_yticks(list(lanes.values()), list(lanes))
     axes.set_ylim(-len(regions) + 0.35, max(lanes.values()) + 0.6)
     axes.set_xlim(-0.04 * diagram.width, 1.1 * diagram.width)
-    axes.set_xlabel(f"milliseconds; an arrow ends where {ends}", fontsize=9)
+    axes.set_xlabel("time in milliseconds", fontsize=9)
     bare(axes)
-    _draw_legend(plot, diagram)
+    _draw_legend(plot, diagram, ends)
     alt = f"Space-time diagram of {len(messages)} writes, seen where {ends}: {diagram.description}"
     return plot.state(heading or diagram.heading, alt)
 
@@ -60,36 +59,28 @@ def _draw_lanes(axes: Axes, lanes: dict[str, float]) -> None:
         axes.axhline(height, color=GREY, linewidth=1, linestyle=style, zorder=1)
 
 
-def _draw_cut(axes: Axes, cut: Span) -> None:
-    axes.axvspan(cut.begin, cut.end, color="#EEDDCC", zorder=0)
-    write(axes, "links cut", (cut.begin, 1), (3, -3), xycoords=("data", "axes fraction"), va="top")
-
-
 def _draw_write(axes: Axes, placed: Write) -> None:
     """Draw a write with its log entry, its paths to the other regions and its label."""
-    region_colour = COLOURS[placed.region_index % len(COLOURS)]
-    marker = MARKERS[placed.region_index % len(MARKERS)]
-    colour, size, log_size, layer = region_colour, 6, 3, 4
-    if placed.is_wrong:
-        colour, size, log_size, layer = RED, 9, 5, 5
+    colour = COLOURS[placed.region_index % len(COLOURS)]
     at, logged_at = placed.at, placed.logged_at
     if logged_at is not None:
         axes.plot([logged_at.x, at.x], [logged_at.y, at.y], color=colour, linewidth=0.8, linestyle=":")
-        axes.plot(logged_at.x, logged_at.y, "D", color=colour, markersize=log_size)
+        axes.plot(logged_at.x, logged_at.y, "D", color=colour, markersize=4)
     for path in placed.paths:
-        _draw_path(axes, path, placed.label, region_colour)
-    axes.plot(at.x, at.y, marker, color=colour, markersize=size, zorder=layer)
+        _draw_path(axes, path, placed, colour)
+    axes.plot(at.x, at.y, "o", color=colour, markersize=8, zorder=4)
     if placed.tag is not None:
         tag(axes, placed.tag.text, at.x, at.y, colour, below=placed.tag.is_below)
 
 
-def _draw_path(axes: Axes, path: Path, label: str, region_colour: str) -> None:
-    colour, weight = (RED, 2.4) if path.is_wrong else (region_colour, 1.1)
+def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str) -> None:
+    colour, weight = (RED, 2.4) if path.is_wrong else (region_colour, 1.3)
     end = path.end
     if path.held_until is not None:
-        draw_wait(axes, label, end.x, path.held_until, end.y, colour)
+        draw_wait(axes, placed.label, end.x, path.held_until, end.y, colour)
     if path.fate is Fate.SEEN:
-        _draw_arrow(axes, path, colour, weight)
+        early = _crosses_early(path, placed.paths)
+        bridge(axes, path.start, end, colour, early=early, linewidth=weight, shrinkA=0, shrinkB=0)
     elif path.fate is Fate.REFUSED:
         _draw_line(axes, path, colour, weight, "-")
         axes.plot(end.x, end.y, "X", markersize=10, color=colour, markeredgecolor=colour, zorder=5)
@@ -102,10 +93,11 @@ def _draw_path(axes: Axes, path: Path, label: str, region_colour: str) -> None:
         tag(axes, path.tag.text, end.x, end.y, colour, below=path.tag.is_below)
 
 
-def _draw_arrow(axes: Axes, path: Path, colour: str, weight: float) -> None:
-    alpha = 1 if path.is_wrong else 0.6
-    style = {"arrowstyle": "-|>", "color": colour, "linewidth": weight, "shrinkA": 0, "shrinkB": 0, "alpha": alpha}
-    axes.annotate("", path.end, path.start, arrowprops=style)
+def _crosses_early(path: Path, paths: Sequence[Path]) -> bool:
+    """Whether a late crossing of another region's line would touch the same row's arrival there."""
+    low, high = sorted([path.start.y, path.end.y])
+    late = path.start.x + 0.65 * (path.end.x - path.start.x)
+    return any(low < other.end.y < high and other.end.x > late for other in paths)
 
 
 def _draw_line(axes: Axes, path: Path, colour: str, weight: float, style: str) -> None:
@@ -113,20 +105,17 @@ def _draw_line(axes: Axes, path: Path, colour: str, weight: float, style: str) -
     axes.plot([start.x, end.x], [start.y, end.y], color=colour, linewidth=weight, alpha=0.7, linestyle=style)
 
 
-def _draw_legend(plot: Plot, diagram: Diagram) -> None:
+def _draw_legend(plot: Plot, diagram: Diagram, ends: str) -> None:
     """Explain only the marks that the diagram has."""
-    keys: dict[str, Line2D] = {}
+    keys = [key("a region writes a row", "o", size=8), key(f"at the tip, {ends}")]
     if diagram.has_log:
-        keys["its place in the log is agreed on"] = Line2D([], [], marker="D", color=GREY, markersize=4, linestyle=":")
+        keys.append(key("ZooKeeper gives it a number", "D", GREY, 5))
     if diagram.has_refusals:
-        keys["refused: its place is taken"] = Line2D([], [], marker="X", color=RED, markersize=9, linestyle="-")
+        keys.append(key("refused, because its key is taken", "X", RED, 9))
     elif diagram.has_wrong_writes:
-        keys["arrived in the wrong order"] = Line2D([], [], color=RED, linewidth=2.4)
+        keys.append(key("arrives in the wrong order", colour=RED, markeredgewidth=1))
     if diagram.has_rows_behind_refused:
-        square = Line2D([], [], marker="s", color="white", markeredgecolor=INK, markersize=6, linestyle=":")
-        keys["waits behind a refused row"] = square
+        keys.append(key("waits behind a refused row", "s", size=6, markerfacecolor="white", markeredgewidth=1))
     if diagram.has_held_rows:
-        for mark, meaning in wait_keys():
-            keys[meaning] = mark
-    if keys:
-        legend_below(plot, handles=list(keys.values()), labels=list(keys), ncols=len(keys))
+        keys.append(wait_key())
+    legend_below(plot, handles=keys, ncols=3 if len(keys) == 3 else 2)

@@ -6,12 +6,12 @@ from pghc.lab.plots._deliveries import deliveries
 from pghc.lab.writes import Message
 
 
-def figure(question, answer, arrived=None):
+def figure(question, answer, arrived=None, fault=""):
     writes = [
         Message("question", "us", {"us": 0} | question),
         Message("answer", "eu", {"eu": 100} | answer, arrived=arrived or {}),
     ]
-    return deliveries(["us", "eu", "ap"], "ap", {"Run": writes})
+    return deliveries(["us", "eu", "ap"], "ap", {"Run": writes}, fault)
 
 
 @pytest.mark.parametrize(
@@ -35,3 +35,15 @@ def test_a_wait_is_drawn_only_if_it_was_measured(arrived, is_held):
     diagram, _ = plot.axes
     assert ("“answer” arrives before “question” is delivered, and is held back" in plot.alt) is is_held
     assert any("held back" in text.get_text() for text in diagram.texts) is is_held
+
+
+def test_a_quick_link_has_a_much_shorter_arrow_than_a_slow_one():
+    diagram, _ = figure({"eu": 50, "ap": 4000}, {"ap": 170}).axes
+    slow, quick = [text.xy[0] - text.xyann[0] for text in diagram.texts if text.arrow_patch and text.xy[1] == 2]
+    assert slow > 5 * quick
+
+
+def test_the_time_of_a_fault_is_not_blamed_on_the_links():
+    diagram, table = figure({"eu": 50, "ap": 9001}, {"ap": 9000}, fault="the pod is away").axes
+    assert "the pod is away" in [text.get_text() for text in diagram.texts]
+    assert not any("travels" in text.get_text() for text in table.texts)

@@ -18,7 +18,10 @@ from pghc.cluster.topologies import load
 from pghc.compat.lessons.journals import Judged
 from pghc.compat.lessons.plots import judgements, rewrites
 from pghc.lab import colours, plots
+from pghc.lab.election import Given, Observation
 from pghc.lab.plots import Message, Rung
+from pghc.lab.plots._regions import regions
+from pghc.lab.plots.sequence import sequence
 from pghc.verify.promises import Operation, decide
 
 REGIONS = load().names
@@ -31,7 +34,23 @@ def red(plot: plots.Plot) -> set[str]:
     return {text.get_text() for text in plot.axes[0].texts if text.get_color() == colours.RED and text.get_text()}
 
 
+def test_the_picture_of_the_regions_has_every_server_and_every_delay() -> None:
+    topology = load()
+    texts = [text.get_text() for text in regions(topology, {}, zookeeper=True).axes[0].texts]
+    assert [texts.count(server) for server in ("Postgres primary", "replica", "ZooKeeper server")] == [3, 6, 3]
+    assert {f"{delay:.0f} ms" for delay in topology.delays_ms.values()} <= set(texts)
+
+
 # Writes
+
+
+def test_an_arrow_crosses_a_line_far_from_the_same_rows_arrival_there() -> None:
+    for arrival in (20, 50, 80):
+        plot = plots.spacetime(REGIONS, [Message("a", "us-east", {"us-east": 0, "eu-west": arrival, "ap-south": 100})])
+        [gap] = plot.axes[0].patches
+        _, (curve, _) = gap.get_path().iter_bezier()
+        crossing, _ = min((curve(step / 100) for step in range(100)), key=lambda point: abs(point[1] + 1))
+        assert abs(crossing - arrival) > 25
 
 
 def test_an_inversion_is_where_the_later_write_is_seen_first() -> None:
@@ -49,8 +68,8 @@ def test_readers_of_a_prefix_see_a_write_only_when_all_before_it_have_come() -> 
 
 def test_a_space_time_diagram_says_who_saw_the_wrong_order_and_marks_those_two_arrivals_alone() -> None:
     plot = plots.spacetime(REGIONS, [COMMENT, REPLY, Message("third", "us-east", {"us-east": 700})])
-    assert "ap-south shows reply 394 ms before comment" in plot.heading
-    assert red(plot) == {"comment", "reply", "reply arrives", "comment arrives"}
+    assert "In ap-south, “reply” became visible 394 ms before “comment”" in plot.heading
+    assert red(plot) == {"reply arrives", "comment arrives"}
     arrows = [text.arrow_patch for text in plot.axes[0].texts if isinstance(text, Annotation) and text.arrow_patch]
     guilty = [arrow for arrow in arrows if to_rgb(arrow.get_edgecolor()) == to_rgb(colours.RED)]
     assert (len(guilty), len(arrows)) == (2, 4)
@@ -76,7 +95,8 @@ def test_a_write_that_waits_for_an_earlier_one_is_drawn_with_its_arrival_its_wai
     assert "arrived in ap-south after 66 ms and waited 400 ms" in plot.alt
     at = {text.get_text(): text.xy[0] for text in plot.axes[0].texts}
     assert [at["reply is held back for 400 ms"], at["comment arrives"]] == [326, 520]
-    assert {126, 526} <= {moment for moment, _ in marked(plot, "o")}
+    assert (126, -2) in marked(plot, "o")
+    assert marked(plot, "|") == [(526, -2)]
 
 
 def test_a_write_that_is_only_applied_slowly_is_not_drawn_as_held_back() -> None:
@@ -88,12 +108,14 @@ def test_rivals_for_one_number_have_no_wrong_order_of_arrival() -> None:
     rivals = [Message(f"1 {own}", own, dict.fromkeys(REGIONS, 50.0) | {own: 0}) for own in REGIONS]
     plot = plots.spacetime(REGIONS, rivals, [rival.label for rival in rivals], "A fork")
     assert not red(plot)
-    assert not plot.legends
+    assert not any("wrong" in text.get_text() for text in plot.legends[0].texts)
 
 
 def test_crosses_stand_where_rows_are_refused_and_squares_where_others_wait_behind_them() -> None:
     plot = plots.spacetime(REGIONS, SOLD)
-    assert plot.heading == "eu-west and ap-south refused seat-2 alice; us-east refused seat-2 bob; seat-3 waits behind"
+    assert plot.heading == (
+        "eu-west and ap-south refused seat-2 alice, and us-east refused seat-2 bob, and seat-3 had to wait"
+    )
     assert marked(plot, "X") == [(40, -1), (41, 0), (95, -2)]
     assert {place for place in marked(plot, "s") if place[0] > 100} == {(140, -1), (195, -2)}
 
@@ -134,9 +156,9 @@ def test_a_lost_primary_is_drawn_over_the_seconds_around_its_loss() -> None:
 
 def test_what_a_lost_primary_had_came_back_from_the_log_or_is_named_in_red() -> None:
     back, gone, kept = comeback(_1=2500, _2=2500), comeback(_1=2500), comeback(_1=100, _2=200)
-    assert "lost 2 entries with a disk; the log gave them back 1.5 s later" in back.heading
-    assert "lost forever" in gone.heading
-    assert kept.heading == "A replica of eu-west had all that its primary lost"
+    assert "lost 2 entries with a disk, and the log gave them back 1.5 s later" in back.heading
+    assert "1 of its entries did not come back" in gone.heading
+    assert kept.heading == "A replica of eu-west already had every entry of the lost primary"
     assert not red(back)
     assert {text[-1] for text in red(gone)} == {"2"}
 
@@ -149,7 +171,7 @@ def test_ancestry_follows_the_hashes_and_shows_an_entry_made_after_the_wrong_one
     assert set(plots.ancestry([three, one, two]).edges) == {(one, two), (two, three)}
     stray = Row(3, AP, link(3, AP, one.hash))
     assert plots.ancestry([one, two, stray]).edges[one, stray]["skips"]
-    assert plots.fork_tree([one, two, stray]).heading.startswith("The chain breaks at 3")
+    assert plots.fork_tree([one, two, stray]).heading.startswith("The chain breaks at entry 3")
 
 
 @settings(max_examples=8)  # each draws two figures
@@ -159,8 +181,8 @@ def test_a_fork_is_named_where_the_branches_part(nodes: list[str], data: st.Data
     place = data.draw(st.integers(0, len(chain) - 1))
     other = next(node for node in (US, EU, AP) if node != chain[place].node_id)
     branch = next(iter(extend(chain[place - 1] if place else None, [other])))
-    assert plots.fork_tree([*chain, branch]).heading.startswith(f"The chain forks at {place + 1}: 2 entries")
-    assert plots.fork_tree(chain).heading.startswith("One chain")
+    assert plots.fork_tree([*chain, branch]).heading.endswith(f"2 entries have the number {place + 1}")
+    assert plots.fork_tree(chain).heading.startswith("The entries form one chain")
 
 
 def test_a_rewritten_chain_is_revealed_by_its_links_or_by_the_copy_of_the_others() -> None:
@@ -182,7 +204,7 @@ def test_happens_before_has_the_order_of_each_lane_and_the_messages() -> None:
     assert nx.has_path(graph, "asks", "answers")
     assert not nx.has_path(graph, "drinks tea", "answers")
     plot = plots.happens_before(["alice", "bob"], events, [("asks", "reads")])
-    assert plot.heading == "4 of 6 pairs of events are ordered, 2 are concurrent"
+    assert plot.heading == "The arrows order 4 of the 6 pairs of events, and leave 2 concurrent"
 
 
 def test_a_bar_of_a_clock_has_a_length_for_each_kind_of_pair_and_only_wrong_ones_are_red() -> None:
@@ -211,7 +233,7 @@ def test_calls_that_contradict_the_next_promise_and_no_others_are_red() -> None:
     plot = plots.calls({"held": STALE})
     assert plot.axes[0].get_title() == "held: sequentially consistent, not linearizable"
     assert red(plot) == {"appends a", "reads nothing"}
-    assert "only that of “fresh” is linearizable" in plots.calls({"held": STALE, "fresh": FRESH}).heading
+    assert "Only the history with “fresh” is linearizable" in plots.calls({"held": STALE, "fresh": FRESH}).heading
 
 
 def test_the_calls_of_each_broken_session_guarantee_are_red() -> None:
@@ -223,8 +245,19 @@ def test_the_calls_of_each_broken_session_guarantee_are_red() -> None:
 # Over time
 
 
+def test_the_band_of_a_fault_begins_only_when_the_fault_is_certainly_in_force() -> None:
+    seen = Observation([Given("us-east", 5, 1)], began=1, in_force=3, ended=8)
+    bands = sequence(REGIONS, seen, "away").axes[1].patches
+    assert [(band.get_x(), bool(band.get_hatch())) for band in bands] == [(3, False), (1, True)]
+
+
+def test_a_server_has_the_colour_of_its_region() -> None:
+    plot = plots.progress([0], {AP: [1], "ap-south-replica-1": [1]}, regions=REGIONS)
+    assert {line.get_color() for line in plot.axes[0].lines} == {colours.COLOURS[2]}
+
+
 def test_lag_names_the_server_that_fell_behind_most_and_has_a_gap_where_one_was_silent() -> None:
-    assert plots.lag([0, 1], {"a": [0, 3], "b": [1, 40]}).heading == "b fell 40 entries behind"
+    assert plots.lag([0, 1], {"a": [0, 3], "b": [1, 40]}).heading == "The server “b” fell 40 entries behind"
     plot = plots.lag([0, 1, 2], {"a": [0, 9, 0]}, silent={"a": [False, True, False]})
     assert [str(value) for value in plot.axes[0].lines[0].get_ydata()] == ["0.0", "nan", "0.0"]  # type: ignore[union-attr]
 
@@ -260,7 +293,7 @@ def test_without_data_a_figure_says_so() -> None:
 
 def test_a_figure_shows_itself_with_its_text_alternative() -> None:
     data, metadata = plots.lag([0, 1], {"a": [0, 3]})._repr_mimebundle_()
-    assert data["text/plain"].startswith("a fell 3 entries behind. ")
+    assert data["text/plain"].startswith("The server “a” fell 3 entries behind. ")
     assert metadata["image/png"]["alt"] == data["text/plain"]
 
 
