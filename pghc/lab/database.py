@@ -39,6 +39,7 @@ from pghc.core import BatchWriter, Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError, Unavailable
 from pghc.lab import _first_arrival, tracing
 from pghc.lab._notebook import pod_notes
+from pghc.lab._notebook.short_errors import WHERE_A_DATABASE_EXISTS
 from pghc.lab._shared_connections import close_between_statements
 from pghc.lab.writes import Message
 from pghc.plumbing.connections import closing_on_failure, libpq_options
@@ -327,8 +328,7 @@ class Database:
 
     def _view(self, region: str) -> View:
         if self._closed:
-            remedy = "Create a new one. In a lesson, run the cell above that calls lab.database again."
-            raise BadInput("this database is closed, and its data is dropped", remedy)
+            raise BadInput("this database is closed, and its data is dropped", WHERE_A_DATABASE_EXISTS)
         return self._backend.view(self._backend.topology.region(region).name)
 
 

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import errno
 import logging
+import re
 from types import TracebackType
 from typing import Any
 
 import psycopg
 from kazoo.exceptions import ConnectionClosedError
 
+from pghc.core import NotCommitted, SetupError
 from pghc.errors import NotRunning, PghcError
 
-CLOSED = (
-    "this connection is closed, for example because its database was dropped. "
-    "In a lesson, run the cell above that calls lab.database again."
+WHERE_A_DATABASE_EXISTS = (
+    "A database from `with lab.database(...)` exists only inside that block, so put your code there. "
+    "If it was made without `with`, rerun the cells that create it and connect to it."
 )
+CLOSED = f"this connection is closed, for example because its database was dropped. {WHERE_A_DATABASE_EXISTS}"
+#: psycopg and the writers have no class of their own for these errors.
+_CLOSED_CLIENT = re.compile(r'^the connection is closed$|the writer is closed|database "pghc_own_\w+" does not exist')
 
 
 def shorten_errors(shell: Any) -> None:
@@ -26,7 +31,9 @@ def shorten_errors(shell: Any) -> None:
     for library in ("kazoo", "psycopg"):
         logging.getLogger(library).addHandler(logging.NullHandler())  # our errors contain the relevant part
     if shell is not None:
-        shell.set_custom_exc((PghcError, ConnectionClosedError, psycopg.OperationalError), _show)
+        shell.set_custom_exc(
+            (PghcError, ConnectionClosedError, psycopg.OperationalError, NotCommitted, SetupError), _show
+        )
         logging.getLogger("IPKernelApp").addFilter(_is_no_late_reply)
 
 
@@ -53,6 +60,9 @@ def _line_for(error: BaseException) -> str | None:
         return f"{error} In a lesson: run the first cell again."
     if isinstance(error, PghcError):
         return str(error)
-    if isinstance(error, ConnectionClosedError) or str(error) == "the connection is closed":
+    if isinstance(error, ConnectionClosedError) or _CLOSED_CLIENT.search(str(error)):
         return CLOSED
+    if isinstance(error, psycopg.errors.AdminShutdown | psycopg.errors.DatabaseDropped):
+        what = "the server has ended this connection, as it does when it stops or when the database is dropped."
+        return f"{what} {WHERE_A_DATABASE_EXISTS}"
     return None

@@ -18,6 +18,7 @@ from pghc.cluster._own_database import lifecycle
 from pghc.cluster.connections import connected, value
 from pghc.errors import BadInput, ClusterError, Unavailable
 from pghc.faults.injection import Faults
+from pghc.lab._notebook.short_errors import _line_for
 from pghc.lab.database import Database, Difference
 from tests.helpers.clusters import begun
 from tests.helpers.waiting import until
@@ -359,3 +360,14 @@ def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer
         db[EU].execute("insert into account values (1, 5)")
         assert db.settle()
         assert balances(db) == [[(5,)]] * 3
+
+
+def test_all_that_an_ended_block_leaves_says_where_the_database_exists(cluster):
+    with Database(cluster) as db:
+        kept, own, zk = db[US], db.connect(US), db.zookeeper(US)
+        blocks = [db.writer(US).transaction(), db.batch_writer(US).transaction()]
+    uses = [db.settle, kept.cursor, lambda: own.execute("select"), lambda: zk.get("/")]
+    for use in [*uses, *(block.__enter__ for block in blocks)]:
+        with pytest.raises(Exception, match=r"connection|closed") as raised:
+            use()
+        assert "exists only inside that block" in _line_for(raised.value)
