@@ -7,8 +7,7 @@
 ``file_names``   recognizes the files of a course website
 ``downloads``    the steps of nbgrader that use it
 ``exchange``     the folders through which a hub's students fetch and submit
-``statements``   selects the code that a check needs, and so skips the experiments
-``attempts``     runs that code and the check in a new kernel
+``attempts``     runs a check, and only the code that it needs, in a new kernel
 ``verdicts``     decides whether a failed check is the answer's fault
 ``container``    does that in a container without a network
 ``marking``      the steps that nbgrader's configuration names

@@ -13,8 +13,8 @@ from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernel
 from nbformat import NotebookNode
 from nbformat.v4 import new_code_cell, new_notebook, new_output
 
-from pghc.cli._teaching.statements import CellStatement
 from pghc.errors import PghcError
+from pghc.lab._course.statements import CellStatement
 from pghc.lab.lab import Lab
 
 KERNEL_START_SECONDS = 300

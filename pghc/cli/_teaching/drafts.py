@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from itertools import groupby
 
-from pghc.cli._teaching.statements import CellStatement, needed_for
+from pghc.lab._course.statements import CellStatement, needed_for
 
 #: Counted in cells. Each costs one or two more runs of the check.
 MOST_OTHER_DRAFTS = 5

@@ -14,7 +14,7 @@ from nbformat import NotebookNode
 
 from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked, needs_cluster
 from pghc.cli._teaching.drafts import other_drafts
-from pghc.cli._teaching.statements import (
+from pghc.lab._course.statements import (
     CellStatement,
     add_missing_helpers,
     narrow_import,

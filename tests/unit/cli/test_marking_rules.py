@@ -11,9 +11,9 @@ from pghc.cli._teaching import attempts, commands, container
 from pghc.cli._teaching.attempts import Attempts, CodeEnding, NotMarked
 from pghc.cli._teaching.course import MARKING
 from pghc.cli._teaching.exchange import copy_submissions
-from pghc.cli._teaching.statements import statements_of
 from pghc.cli._teaching.verdicts import run_checks
 from pghc.errors import BadInput
+from pghc.lab._course.statements import statements_of
 
 
 def answer(code, name="a"):

@@ -12,9 +12,9 @@ from pghc.cli._teaching.attempts import Attempts
 from pghc.cli._teaching.course import RECORD, update_assignments
 from pghc.cli._teaching.exchange import copy_submissions
 from pghc.cli._teaching.file_names import sort_download
-from pghc.cli._teaching.statements import select_for, statements_of
 from pghc.cli._teaching.verdicts import run_checks
 from pghc.errors import BadInput
+from pghc.lab._course.statements import select_for, statements_of
 from tests.helpers import ROOT
 from tests.helpers.submissions import with_answers
 

@@ -33,6 +33,7 @@ class CellStatement:
     changes: frozenset[str] = frozenset()  # those whose objects it may change
     uses: frozenset[str] = frozenset()  # also within its functions
     uses_at_once: frozenset[str] = frozenset()  # outside its functions, such as a decorator
+    uses_later: frozenset[str] = frozenset()  # within its functions and classes
     is_import: bool = False
     is_cheap: bool = False  # it only defines a name
     has_syntax_error: bool = False
@@ -130,6 +131,9 @@ def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> CellStatemen
     table = symtable.symtable(code, "<cell>", "exec")
     defines = frozenset(each.get_name() for each in table.get_symbols() if each.is_assigned() or each.is_imported())
     uses = frozenset(_global_names(table))
+    uses_at_once = frozenset(each.get_name() for each in table.get_symbols() if each.is_referenced())
+    if isinstance(node, ast.AugAssign):  # symtable counts `x += 1` only as an assignment
+        uses_at_once |= defines
     is_definition = isinstance(node, _DEFINITIONS)
     has_no_effect = is_definition or isinstance(node, ast.ClassDef) or bool(uses & _OF_EXPERIMENTS)
     return CellStatement(
@@ -139,7 +143,8 @@ def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> CellStatemen
         defines,
         changes=frozenset() if has_no_effect else frozenset(_changed_names(node)),
         uses=uses,
-        uses_at_once=frozenset(each.get_name() for each in table.get_symbols() if each.is_referenced()),
+        uses_at_once=uses_at_once,
+        uses_later=frozenset().union(*map(_global_names, table.get_children())),
         is_import=isinstance(node, ast.Import | ast.ImportFrom),
         is_cheap=is_definition or (isinstance(node, ast.Assign) and not uses),
     )
