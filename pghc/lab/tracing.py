@@ -15,7 +15,6 @@ from typing import Any
 
 import psycopg
 
-from pghc.cluster import settings
 from pghc.cluster.connections import Connection, value
 from pghc.errors import BadInput
 from pghc.lab import _first_arrival
@@ -23,13 +22,15 @@ from pghc.lab.writes import Message
 
 __all__ = ["trace", "writes"]
 
+#: The superuser owns the schema. If the role pghc could use it, it would come first in that role's search path.
 _INSTALL = """
     create schema if not exists pghc;
     -- Postgres does not replicate an unlogged table, so each region keeps its own times
     create unlogged table if not exists pghc.arrival (relation regclass, content json, ms float, replicated boolean,
                                                       operation text, began_ms float);
     -- The settings give a row the same text in every session
-    create or replace function pghc.record_arrival() returns trigger language plpgsql
+    create or replace function pghc.record_arrival() returns trigger language plpgsql security definer
+    set search_path = ''
     set timezone = 'UTC' set intervalstyle = postgres set extra_float_digits = 1 set bytea_output = hex as $$
     begin
         insert into pghc.arrival values (tg_relid, to_json(new), 1000 * extract(epoch from clock_timestamp()),
@@ -57,12 +58,11 @@ def trace(connection: Connection, table: str) -> None:
     heirs = f"""select oid::regclass::text from pg_class
                 where oid in ({_FAMILY}) and (oid = %s::regclass or not relispartition)"""
     with connection.transaction():
-        connection.execute(f"set local role {settings.APPLICATION}; {_INSTALL}".encode())
+        connection.execute(_INSTALL)
         for (each,) in connection.execute(heirs.encode(), [name, name]).fetchall():
             connection.execute(_TRIGGER.format(each).encode())
         # A crash empties an unlogged table, so this row shows that the record is complete
         connection.execute("insert into pghc.arrival (relation, operation) values (%s::regclass, 'TRACE')", [name])
-        connection.execute("set local role none")
         _first_arrival.install(connection)
     _first_arrival.watch_tables(connection)
 

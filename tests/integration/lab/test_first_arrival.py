@@ -3,6 +3,7 @@
 import time
 
 from pghc import Lab
+from pghc.core import check_setup
 from tests.helpers.waiting import until
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
@@ -46,3 +47,22 @@ def test_a_row_arrives_with_the_first_attempt_even_if_a_later_table_holds_it_bac
         db[EU].execute("delete from gate; update comment set body = 'changed' where body = 'next'")
         assert db.settle().unseen == ()
         assert repr(db.differences()) == "[]"
+
+
+def test_a_trace_neither_takes_in_new_tables_nor_hides_a_table_called_arrival(cluster):
+    with Lab(cluster).database("create table arrival (id int primary key)") as db:
+        db.trace("arrival")
+        db.alter("create table vote (id int primary key)")
+        db.trace("public.vote")
+        primaries = {region: db[region] for region in db.regions}
+        for connection in primaries.values():
+            connection.execute("create table poll (id int primary key)")
+        db.trace("public.poll")
+        for number, writer in enumerate([db.writer(US), db.batch_writer(US)]):
+            with writer.transaction() as connection:
+                connection.execute("insert into arrival values (%s)", [number])
+                connection.execute("insert into vote values (%s)", [number])
+        assert db.settle()
+        for table in ("arrival", "vote"):
+            assert [set(write.seen) for write in db.writes(table)] == [{US, EU, AP}] * 2
+        assert "permission" not in str(check_setup(primaries))
