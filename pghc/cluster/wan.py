@@ -108,6 +108,8 @@ class Wan:
     ) -> None:
         """Change a directed link while it carries traffic. What is not given stays. Raises `BadInput`."""
         link = self._link(source, target)
+        if not isinstance(delay_ms, int | float | None):
+            raise BadInput(f"a delay must be a number, not {delay_ms!r}", "Give it in milliseconds, such as 4000.")
         if delay_ms is not None and not 0 <= delay_ms <= MAX_DELAY_MS:
             raise BadInput(f"a delay must be from 0 to {MAX_DELAY_MS} ms, not {delay_ms!r}")
         if state is not None and state not in get_args(LinkState):

@@ -208,8 +208,6 @@ def _parse_link_change(body: bytes) -> dict[str, Any]:
         raise BadInput(f"the change is not JSON: {error}") from error
     if not isinstance(change, dict) or not change or set(change) - {"delay_ms", "state"}:
         raise BadInput("a change has delay_ms, state, or both")
-    if not isinstance(change.get("delay_ms"), int | float | None):
-        raise BadInput(f"delay_ms must be a number, not {change['delay_ms']!r}")
     return change
 
 

@@ -336,6 +336,7 @@ def test_a_long_fat_link_carries_a_window_a_delay() -> None:
         {"source": "a", "target": "c", "state": "cut"},
         {"source": "a", "target": "b", "state": "slow"},
         {"source": "a", "target": "b", "delay_ms": -1},
+        {"source": "a", "target": "b", "delay_ms": "4000"},
         {"source": "a", "target": "b", "delay_ms": float("nan")},
     ],
 )
