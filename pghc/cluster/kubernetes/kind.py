@@ -11,6 +11,7 @@ import hashlib
 import json
 import os
 import re
+import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -61,6 +62,17 @@ def cluster_name(directory: Path) -> str:
     return f"pghc-{user}-{hashlib.sha256(str(directory.absolute()).encode()).hexdigest()[:6]}"
 
 
+def _use_plain_shell() -> None:
+    """Replace the user's shell in this process, because its start-up files may send kubectl to another cluster."""
+    shell = programs.SCRIPTS / "shell.sh"
+    os.environ["SHELL"] = str(shell) if shell.exists() else "/bin/sh"  # a wheel has no scripts
+    for name in ("BASH_ENV", "BASH_FUNC_kubectl%%"):  # a %%bash cell starts bash by itself
+        os.environ.pop(name, None)
+    if ipython := sys.modules.get("IPython.utils.process"):
+        with suppress(AttributeError):
+            ipython.system.__self__._sh = None  # IPython remembers the shell of the first `!` line
+
+
 class Kind(Replacing):
     """A kind cluster. Can kill, pause and replace servers, change links, and take a region's machine away.
 
@@ -84,6 +96,7 @@ class Kind(Replacing):
         os.environ.update(programs.NO_KUBERC)
         # Over WebSockets, `kubectl exec` sometimes prints "Unknown stream id 1, discarding message"
         os.environ["KUBECTL_REMOTE_COMMAND_WEBSOCKETS"] = "false"
+        _use_plain_shell()
 
     # Backend
 
