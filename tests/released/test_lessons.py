@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pghc.cli._teaching.questions import with_answer_cells
 from tests.helpers import ROOT
 from tests.helpers.git import git
 from tests.helpers.lessons_run import NOTEBOOKS, in_kernel
@@ -105,3 +106,15 @@ def test_a_released_lesson_runs_to_its_end_and_accepts_its_solutions(release, fi
             lesson.inject(solution.read_text(), pop=True)
             check = lesson.execute_cell("check" + solution.stem.removeprefix(number))  # 04-wait.py has "check-wait"
             assert "GREEN" in str(check.outputs), solution.name
+
+
+def graded_cells(lesson: Path) -> list[str]:
+    cells = []
+    for cell in json.loads(lesson.read_bytes())["cells"]:
+        cells += with_answer_cells(cell, lesson.name[:2])
+    return [cell["metadata"]["nbgrader"]["grade_id"] for cell in cells if "nbgrader" in cell["metadata"]]
+
+
+def test_a_released_copy_of_a_core_lesson_has_the_cells_that_todays_course_marks(files_of):
+    for lesson in NOTEBOOKS.glob("1-core/*.ipynb"):
+        assert graded_cells(files_of(NEWEST) / lesson.relative_to(ROOT)) == graded_cells(lesson)
