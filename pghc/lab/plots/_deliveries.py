@@ -14,7 +14,7 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
 from pghc.lab.colours import _FAULT, _HELD, _PLAIN, COLOURS, GREY, INK, RED
-from pghc.lab.plots._hold_back import held_back, wait_key
+from pghc.lab.plots._hold_back import held_back, wait_keys
 from pghc.lab.plots._marks import Point, arrow, bridge, key, legend_below, write
 from pghc.lab.plots.base import HALO, Plot
 from pghc.lab.writes import Message
@@ -40,7 +40,8 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
     panels[-1][0].set_xlabel("time runs to the right, not to scale", fontsize=9)
     keys = [key(f"written, or delivered in {reader}", "o", size=10), key(f"travels to {reader}")]
     keys.append(Line2D([], [], color=GREY, linestyle=":", label="from a cause to its effect"))
-    keys += [key("delivered before its cause", "o", RED, 10), wait_key()]
+    keys.append(key("delivered before its cause", "o", RED, 10))
+    keys.extend(mark for mark, _meaning in wait_keys())
     if fault:
         keys.append(Line2D([], [], color=INK, linewidth=1, linestyle="--", label=f"waits for {reader}"))
     legend_below(plot, handles=keys, ncols=3)

@@ -36,6 +36,7 @@ def draw_wait(axes: Axes, label: str, arrived: float, delivered: float, height: 
     write(axes, text, ((arrived + delivered) / 2, height), (0, -9), 9, colour, ha="center", va="top")
 
 
-def wait_key() -> Line2D:
+def wait_keys() -> list[tuple[Line2D, str]]:
     """The bar of `draw_wait`, for a legend."""
-    return Line2D([], [], color=_HELD, linewidth=8, solid_capstyle="butt", label="has arrived, but is held back")
+    meaning = "has arrived, but is held back"
+    return [(Line2D([], [], color=_HELD, linewidth=8, solid_capstyle="butt", label=meaning), meaning)]

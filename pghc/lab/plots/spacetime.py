@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from matplotlib.axes import Axes
 
 from pghc.lab.colours import COLOURS, GREY, RED
-from pghc.lab.plots._hold_back import draw_wait, held_back, wait_key
-from pghc.lab.plots._marks import bridge, key, legend_below
+from pghc.lab.plots._hold_back import draw_wait, held_back, wait_keys
+from pghc.lab.plots._marks import bridge, key, legend_below, write  # noqa: F401 (write is a released name here)
 from pghc.lab.plots._spacetime_layout import LOG_HEIGHT, Diagram, Fate, Path, Span, Write, lay_out
 from pghc.lab.plots.base import Plot, bare, shade, tag
 from pghc.lab.writes import Message
@@ -117,5 +117,5 @@ def _draw_legend(plot: Plot, diagram: Diagram, ends: str) -> None:
     if diagram.has_rows_behind_refused:
         keys.append(key("waits behind a refused row", "s", size=6, markerfacecolor="white", markeredgewidth=1))
     if diagram.has_held_rows:
-        keys.append(wait_key())
+        keys.extend(mark for mark, _meaning in wait_keys())
     legend_below(plot, handles=keys, ncols=3 if len(keys) == 3 else 2)
