@@ -38,7 +38,7 @@ def regions(topology: Topology, people: Mapping[str, str], *, zookeeper: bool) -
     words = []
     for index, region in enumerate(topology.regions):
         x, colour = REGION_DISTANCE * index, COLOURS[index]
-        where = f"{people[region.name]}, in {region.city}" if region.name in people else region.city
+        where = f"used by {people[region.name]}" if region.name in people else region.city
         _draw_box(axes, (x, (TOP + bottom) / 2), SERVER_WIDTH + 0.3, TOP - bottom, to_rgba(colour, 0.1), colour)
         write(axes, region.name, (x, TOP), (0, -20), 12, colour, ha="center", fontweight="bold")
         write(axes, fill(where, 22), (x, TOP), (0, -27), 9, ha="center", va="top")

@@ -30,6 +30,7 @@ class Tag(NamedTuple):
 
     text: str
     is_below: bool
+    is_left: bool = False
 
 
 class Fate(Enum):
@@ -264,8 +265,9 @@ class _Placer:
     def _arrival_tag(self, message: Message, region: str, *, is_wrong: bool) -> Tag | None:
         """The label of an arrival that explains a wrong order, a fork or a hold-back. Other arrivals have none."""
         text = f"{_name(message)} arrives"
-        if is_wrong:
-            return Tag(text, is_below=True)
+        if is_wrong:  # two close labels would overlap, so the earlier one goes to the left
+            times = [each.seen[region] for each in self._messages if each.label in self._wrong and region in each.seen]
+            return Tag(text, is_below=True, is_left=message.seen[region] < max(times))
         if message.label in self._rivals:
             comes_from_above = self.heights[region] < self.heights[message.origin]
             return Tag(f"from {message.origin}", is_below=comes_from_above)

@@ -85,7 +85,8 @@ def shade(axes: Axes, faults: Iterable[tuple[float, float, str]]) -> None:
         write(axes, name, (begin, 1), (3, -3 - 11 * kind), xycoords=("data", "axes fraction"), va="top")
 
 
-def tag(axes: Axes, text: str, x: float, y: float, colour: str, *, below: bool) -> None:
+def tag(axes: Axes, text: str, x: float, y: float, colour: str, *, below: bool, left: bool = False) -> None:
     """Label a point."""
     offset, side = ((2, -7), "top") if below else ((2, 7), "bottom")
-    write(axes, text, (x, y), offset, 9, colour, va=side, zorder=5, path_effects=HALO)
+    edge = "right" if left else "left"
+    write(axes, text, (x, y), offset, 9, colour, ha=edge, va=side, zorder=5, path_effects=HALO)

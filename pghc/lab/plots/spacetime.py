@@ -90,7 +90,7 @@ def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str) -> Non
     else:
         _draw_line(axes, path, colour, weight, ":")
     if path.tag is not None:
-        tag(axes, path.tag.text, end.x, end.y, colour, below=path.tag.is_below)
+        tag(axes, path.tag.text, end.x, end.y, colour, below=path.tag.is_below, left=path.tag.is_left)
 
 
 def _crosses_early(path: Path, paths: Sequence[Path]) -> bool:

@@ -66,6 +66,14 @@ def test_readers_of_a_prefix_see_a_write_only_when_all_before_it_have_come() -> 
     assert plots.inversions(plots.shown([COMMENT, hasty])) == [("comment", "reply", "eu-west", 12)]
 
 
+def test_the_labels_of_two_close_arrivals_in_the_wrong_order_do_not_overlap() -> None:
+    close = Message("reply", "eu-west", {**REPLY.seen, "ap-south": 500})
+    plot = plots.spacetime(REGIONS, [COMMENT, close])
+    plot.draw_without_rendering()
+    one, other = (text.get_window_extent() for text in plot.axes[0].texts if text.get_text().endswith("arrives"))
+    assert not one.overlaps(other)
+
+
 def test_a_space_time_diagram_says_who_saw_the_wrong_order_and_marks_those_two_arrivals_alone() -> None:
     plot = plots.spacetime(REGIONS, [COMMENT, REPLY, Message("third", "us-east", {"us-east": 700})])
     assert "In ap-south, “reply” became visible 394 ms before “comment”" in plot.heading
