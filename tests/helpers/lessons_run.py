@@ -77,6 +77,11 @@ class Lesson:
         self._client.execute_cell(len(self._client.cells) - 1)
         return _text_of(self._client.cells.pop())
 
+    def variant(self, tag: str, part: str, instead: str) -> str:
+        """What a copy of the cell with this tag shows, with ``instead`` in place of ``part``."""
+        assert part in self.source(tag)
+        return self.output_of(self.source(tag).replace(part, instead))
+
     def source(self, tag: str) -> str:
         """The code of the cell with this tag."""
         return str(self._cell(tag).source)

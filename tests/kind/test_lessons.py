@@ -2,7 +2,6 @@
 
 import json
 import re
-import time
 from unittest.mock import patch
 
 import pytest
@@ -44,36 +43,37 @@ def test_the_first_cell_says_where_the_cluster_runs(shown, running_kind):
 def test_the_statefulset_shows_all_that_the_prediction_needs(shown):
     for line in ("replicas: 1", "template:", "nodeSelector:", "region: ap-south", "volumeClaimTemplates:"):
         assert line in shown.shows("statefulset")
-    assert "It was: a new pod waits" in shown.shows("pending")
+    assert "It was: Pending" in shown.shows("away")
 
 
 def test_a_replaced_pod_gets_all_comments_but_breaks_causal_order(shown):
-    assert carols_table(shown, "back") == TALK[1::2]
-    assert carols_table(shown, "violation") == TALK[1::2] + TALK[0::2]
+    assert sorted(carols_table(shown, "violation")) == sorted(TALK)
+    assert carols_table(shown, "violation") != TALK
+    assert "It was: no" in shown.shows("violation")
 
 
-def test_both_runs_have_the_same_fault(shown):
-    fault = "ALTER SUBSCRIPTION\n.*cordoned\n.*primary-0.* deleted"
-    assert re.search(fault, shown.shows("away"), re.DOTALL)
-    assert shown.shows("away").split() == shown.shows("ordered-away").split()[-len(shown.shows("away").split()) :]
-    assert shown.shows("talk").split() == shown.shows("ordered-talk").split()
+def test_the_deleted_pod_is_the_only_fault_of_both_runs(shown):
+    for step in ("away", "ordered-talk"):
+        assert re.search("cordoned\n.*primary-0.* deleted", shown.shows(step))
+    for step in ("plain", "away", "talk", "violation", "ordered-talk", "compare"):
+        assert not re.search("subscription|hold|faults", shown.source(step))
+    assert shown.shows("ordered-talk").endswith(shown.shows("talk"))
 
 
-def test_the_student_sees_the_numbers_the_wait_and_the_delivery(shown):
+def test_the_same_fault_leaves_the_ordered_conversation_intact(shown):
     assert re.findall(r"taken by (\S+)", shown.shows("zookeeper")) == ["us-east", "eu-west"] * 2
+    assert carols_table(shown, "compare") == TALK
+    plain, ordered = shown.shows("compare").split("Total-order broadcast:")
+    assert "is delivered before its cause" in plain
+    assert "held back" not in plain
+    assert "each write is delivered after its causes" in ordered
+    assert shown.has_figure("compare")
+
+
+def test_an_entry_is_held_back_while_a_subscription_is_off(shown):
     assert "entry 2 waits for entry 1" in shown.shows("wait")
     assert "(0 rows)" in shown.shows("wait")
-    assert carols_table(shown, "compare") == TALK
-
-
-def test_the_figure_shows_the_fault_beside_its_repair(shown):
-    assert "Plain replication: “On our roof.” is delivered before its cause" in shown.shows("compare")
-    assert "Total-order broadcast: each write is delivered after its causes" in shown.shows("compare")
-    plain, ordered = shown.shows("compare").split("Total-order broadcast:")
-    assert "held back" not in plain
-    assert "“On our roof.” arrives before “Seen my cat?” is delivered, and is held back" in ordered
-    assert shown.value("ordered_writes[1].arrived['ap-south'] + 9000 < ordered_writes[0].arrived['ap-south']")
-    assert shown.has_figure("compare")
+    assert carols_table(shown, "release") == TALK
 
 
 def test_concurrent_writers_fork_the_chain(shown):
@@ -83,9 +83,9 @@ def test_concurrent_writers_fork_the_chain(shown):
 
 def test_the_package_keeps_one_chain_while_the_other_pods_elect_a_leader(shown):
     old_leader, said = shown.value("leader"), shown.shows("leader")
-    assert f"'{old_leader}': 'away'" in said
-    [new_leader] = re.findall(r"'([\w-]+)': 'leader'", said)
-    assert "It was: the writes pause, then continue" in said
+    new_leader = shown.value("seen.leaders[-1][1]")
+    assert new_leader != old_leader
+    assert "It was: they pause, then continue" in said
     assert re.search(r"Valid: every link holds from entry 1 to \d+, and 3 servers agree", said)
     parts = dict(re.findall(r"^(\S+) +LOOKING, then (LEADING|FOLLOWING)", shown.shows("election"), re.MULTILINE))
     assert parts == dict.fromkeys(REGIONS, "FOLLOWING") | {new_leader: "LEADING"}
@@ -100,6 +100,7 @@ def test_every_acknowledged_comment_is_in_every_region(shown):
 
 def test_a_replica_confirms_the_hashes_and_an_api_pod_appends(shown):
     assert shown.shows("replica").count("| t\n") == 5
+    shown.run('with lab.api("us-east") as api: entry = api.post("/chain").raise_for_status().json()')
     assert shown.value("entry")["node_id"] == "us-east-primary"
 
 
@@ -107,9 +108,9 @@ def test_no_output_has_a_line_of_kubectls_own_log(shown):
     assert not re.findall(r"[EW]\d{4} \d\d:\d\d:\d\d.*", shown.everything())
 
 
-@pytest.mark.parametrize("step", ["talk", "ordered-talk", "wait"])
-def test_a_step_out_of_turn_says_where_to_begin_and_shows_no_result(shown, step):
-    assert re.search("AssertionError.*Begin .* again", shown.error_of(shown.source(step))[-1])
+def test_a_step_of_an_earlier_part_says_that_its_database_is_gone(shown):
+    [line] = shown.error_of(shown.source("talk"))
+    assert "lab.database" in line
 
 
 @pytest.mark.parametrize(
@@ -152,21 +153,18 @@ def test_a_reset_of_a_healthy_cluster_asks_kubernetes_once(running_kind):
     assert eventually(asks_once)
 
 
-@pytest.mark.exhaustive(reason="each run has the figure without a pause, after replication has retried")
-@pytest.mark.parametrize("seconds", [3, 11, 30])
-def test_the_figure_is_the_same_after_a_pause(shown, seconds):
-    for step in ("ordered-away", "ordered-talk", "wait"):
-        shown.rerun(step)
-    time.sleep(seconds)
-    shown.rerun("compare")
-    test_the_figure_shows_the_fault_beside_its_repair(shown)
+@pytest.mark.exhaustive("the change that the lesson invites")
+def test_without_bobs_subscription_carol_reads_the_first_question(shown):
+    said = shown.variant("wait", "own_from_us_east", "own_from_eu_west")
+    assert "entry 3 waits for entry 2" in said
+    assert "It was: 1" in said
 
 
 @pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_a_student_can_stop_while_the_pod_is_away_and_run_each_step_twice(shown):
-    for step in ("ordered-away", "ordered-talk", "setup"):
+    for step in ("ordered-talk", "setup"):
         shown.rerun(step)
-    for step in ("ordered-away", "ordered-talk", "wait", "compare", "roles", "leader", "election", "replica"):
+    for step in ("ordered-talk", "compare", "wait", "release", "roles", "leader", "election", "replica"):
         shown.rerun(step)
         shown.rerun(step)
     assert carols_table(shown, "compare") == TALK

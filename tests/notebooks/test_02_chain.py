@@ -1,5 +1,7 @@
 """The run of lesson 02 shows what its text says."""
 
+import re
+
 import pytest
 
 FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
@@ -11,26 +13,37 @@ ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernete
 @pytest.mark.make_test
 def test_the_readers_writer_forks_and_the_usual_checker_and_figures_show_it(lesson):
     assert "It was: several entries with one number" in lesson.shows("race")
-    assert "The chain forks at" in lesson.shows("race")
-    assert "none of their writers knew of another" in lesson.shows("spacetime")
+    assert "The chain forks" in lesson.shows("race")
+    assert "regions each wrote an entry" in lesson.shows("spacetime")
 
 
 @pytest.mark.make_test
-def test_the_query_finds_a_change_but_only_the_last_hash_reveals_a_rewritten_chain(lesson):
-    honest, changed, rewritten = lesson.shows("forgery").strip().splitlines()[-3:]
-    assert "[]" in honest
-    assert "[3]" in changed
-    assert "[]" in rewritten
-    assert honest.split()[-1] != rewritten.split()[-1]
+def test_bobs_hash_shows_that_he_followed_alice(lesson):
+    after_alice, after_carol = re.findall(r"hash is (\w+)", lesson.shows("link"))
+    assert after_alice in lesson.shows("by-turns")
+    assert after_carol not in lesson.shows("by-turns")
+
+
+@pytest.mark.make_test
+def test_a_lock_helps_only_on_one_primary_and_the_query_finds_damage(lesson):
+    assert "The chain forks" in lesson.shows("locked")
+    assert sorted(re.findall(r"gets seat (\d)", lesson.shows("one-primary"))) == ["1", "2", "3"]
+    assert "Wrong entries: []" in lesson.shows("one-primary")
+    assert "after the damage: [(3,)]" in lesson.shows("one-primary")
+
+
+@pytest.mark.exhaustive("the change that the lesson invites")
+def test_one_selling_region_makes_one_chain(lesson):
+    assert "It was: nothing wrong" in lesson.variant("race", "region))", 'region), regions=["us-east"])')
 
 
 @pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     by_turns = lesson.shows("by-turns").splitlines()[-3:]
-    lesson.repeat("by-turns", "race", "spacetime", "forgery")
+    lesson.repeat("by-turns", "race", "spacetime", "locked", "one-primary")
     assert lesson.shows("by-turns").splitlines()[-3:] == by_turns
     test_the_readers_writer_forks_and_the_usual_checker_and_figures_show_it(lesson)
-    test_the_query_finds_a_change_but_only_the_last_hash_reveals_a_rewritten_chain(lesson)
+    test_a_lock_helps_only_on_one_primary_and_the_query_finds_damage(lesson)
 
 
 IN_SQL = '''
@@ -59,10 +72,8 @@ def test_the_model_solution_and_another_right_one_are_green(exercise, name, othe
     ("name", "part", "instead", "because"),
     [
         ("append", '(0, "")', '(-1, "")', "the next number is 1"),
-        pytest.param("append", "zk_id desc", "zk_id", "Your run: The chain forks at 2", marks=FURTHER),
-        pytest.param(
-            "append", "order by zk_id desc", "order by ctid desc", "Your run: The chain forks at 2", marks=FURTHER
-        ),
+        pytest.param("append", "zk_id desc", "zk_id", "entries have the number 2", marks=FURTHER),
+        pytest.param("append", "order by zk_id desc", "order by ctid desc", "entries have the number 2", marks=FURTHER),
         ("append", "link(number + 1,", "link(number,", "but the MD5 of '1us-east'"),
         ("verify", "lag(hash, 1, '')", "lag(hash)", "Mind NULL"),
         pytest.param("verify", "zk_id <> previous_id + 1 or ", "", "must follow entry 3", marks=FURTHER),

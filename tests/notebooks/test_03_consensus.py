@@ -10,8 +10,8 @@ ON_KIND = []  # in each run, because its faults depend most on the backend
 
 @pytest.mark.make_test
 def test_of_three_proposals_one_is_decided_and_all_read_it(lesson):
-    [winner] = re.findall(r"(\S+) created it", lesson.shows("claim"))
-    assert re.findall(r"reads (\S+)", lesson.shows("claim")) == [winner] * 3
+    [winner] = re.findall(r"(\S+) gets the seat", lesson.shows("claim"))
+    assert re.findall(r"belongs to (\w+)", lesson.shows("claim")) == [winner] * 3
     assert "['n-0000000000', 'n-0000000001', 'n-0000000002']" in lesson.shows("numbers")
 
 
@@ -28,11 +28,16 @@ def test_the_numbers_pause_after_the_kill_and_continue_under_another_leader(less
     assert lesson.value("killed.leaders[-1][1] != leader")
 
 
+@pytest.mark.exhaustive("the change that the lesson invites")
+def test_a_cut_between_the_followers_stops_no_region(lesson):
+    lesson.rerun("setup")  # eu-west leads again
+    assert "It was: 3" in lesson.variant("minority", 'lab.faults.partition("us-east", "eu-west"),', "")
+
+
 @pytest.mark.exhaustive("it repeats the lesson's cells", also_on_kind=True)
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
-    lesson.repeat("roles", "claim", "numbers", "minority", "kill", "unused")
+    lesson.repeat("roles", "claim", "numbers", "minority", "kill")
     assert lesson.shows("roles").count("leader") == 1
-    assert lesson.value("len(unused) <= 6"), "only requests that were in flight during an election"
     test_of_three_proposals_one_is_decided_and_all_read_it(lesson)
     test_a_minority_gets_no_number(lesson)
     test_the_numbers_pause_after_the_kill_and_continue_under_another_leader(lesson)
@@ -43,12 +48,12 @@ def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     "use",
     ["lab.observe(lambda region: take_number(zk))", "take_number(zk)", "db.zookeeper('us-east')", "kept.execute('')"],
 )
-def test_what_a_dropped_database_has_left_says_in_one_line_what_to_run(lesson, use):
+def test_what_a_dropped_database_has_left_says_in_one_line_what_to_do(lesson, use):
     lesson.run(
         "import psycopg; kept = psycopg.connect(**lab.view('us-east').conninfo('us-east-primary')); kept.close()"
     )
     [line] = lesson.error_of(use)
-    assert "run the cell above that calls lab.database again" in line
+    assert "exists only inside that block" in line
 
 
 BY_VERSION = """

@@ -20,27 +20,33 @@ def test_a_number_alone_breaks_links_and_the_wait_mends_them(lesson):
     assert lesson.value("ordered.verdict.valid") is True
 
 
-def pages(shown):
-    return re.findall(r"Carol sees (.*)", shown)
+@pytest.mark.make_test
+def test_order_costs_at_least_the_round_trip_that_the_writer_of_lesson_02_saves(lesson):
+    assert re.findall(r"chain is (\w+)", lesson.shows("price")) == ["invalid", "valid"]
+    alone, ordered = map(int, re.findall(r"(\d+) ms", lesson.shows("price")))
+    assert ordered > max(alone, 80)
+
+
+QUESTION_FIRST = "At first, Carol sees:   Has anybody seen my cat?"
+ANSWER_FIRST = "At first, Carol sees:   She is asleep on our roof."
 
 
 @pytest.mark.make_test
 def test_the_answer_comes_first_until_the_regions_deliver_in_order(lesson):
     assert "It was: answer" in lesson.shows("undelivered")
-    assert pages(lesson.shows("undelivered")) == ["answer", "question and answer"]
-    assert pages(lesson.shows("delivered")) in (["question and answer"], ["question", "question and answer"])
+    assert ANSWER_FIRST in lesson.shows("undelivered")
+    shown = lesson.shows("delivered")
+    assert QUESTION_FIRST in shown
+    assert "Without the trigger: “answer” is delivered before its cause" in shown
+    assert "With the trigger: each write is delivered after its causes" in shown
+    assert "“answer” arrives before “question” is delivered, and is held back" in shown
+    assert lesson.has_figure("delivered")
 
 
 @pytest.mark.make_test
-def test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson):
-    before, after = lesson.shows("package").split("After:")
-    assert pages(before) == ["answer", "question and answer"]
-    assert pages(after) in (["question and answer"], ["question", "question and answer"])
-    assert "Valid: every link holds from entry 1 to 2, and 2 servers agree up to entry 2" in after
-    assert "Plain replication: “answer” is delivered before its cause" in after
-    assert "pghc.core: each write is delivered after its causes" in after
-    assert "“answer” arrives before “question” is delivered, and is held back" in after
-    assert lesson.has_figure("package")
+def test_the_package_repairs_the_conversation_of_lesson_01(lesson):
+    assert QUESTION_FIRST in lesson.shows("package")
+    assert "Valid: every link holds from entry 1 to 2, and 2 servers agree up to entry 2" in lesson.shows("package")
 
 
 @pytest.mark.make_test
@@ -53,27 +59,28 @@ def test_the_conversation_has_the_fault_and_the_comments_of_lesson_01(lesson):
     assert [part for part in parts if part not in first_lesson] == []
 
 
-@pytest.mark.make_test
-def test_verify_names_the_changed_row(lesson):
-    assert "Invalid: entry 2 on " in lesson.shows("change")
+OLD_PROGRAM = """
+def post_as_of_old(db, region, comment):
+    if region == "eu-west":
+        db[region].execute(INSERT, comment)
+    else:
+        post_in_order(db, region, comment)
+"""
 
 
-@pytest.mark.exhaustive("a variant of a cell")
-@pytest.mark.parametrize("change", ["update comment set body = 'Bye!'", "delete from chain where zk_id = 3"])
-def test_verify_misses_what_the_text_says(lesson, change):
-    code = re.sub(r"CHANGE = .*", f'CHANGE = "{change}"', lesson.source("change"))
-    lesson.run(code.replace("print(", "verdict = ("))
-    assert lesson.value("verdict.valid") is True
+@pytest.mark.exhaustive("the change that the lesson invites")
+def test_the_trigger_does_not_hold_back_a_write_without_an_entry(lesson):
+    lesson.run(OLD_PROGRAM)
+    assert ANSWER_FIRST in lesson.variant("delivered", "post_in_order", "post_as_of_old")
 
 
 @pytest.mark.exhaustive("it repeats the lesson's cells")
 def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
-    lesson.repeat("numbered", "too-early", "ordered", "undelivered", "delivered", "package", "change")
+    lesson.repeat("numbered", "too-early", "ordered", "price", "undelivered", "delivered", "package")
     assert "wrote entry" in lesson.shows("too-early")
     test_a_number_alone_breaks_links_and_the_wait_mends_them(lesson)
     test_the_answer_comes_first_until_the_regions_deliver_in_order(lesson)
-    test_the_package_repairs_the_conversation_of_lesson_01_in_one_figure(lesson)
-    test_verify_names_the_changed_row(lesson)
+    test_the_package_repairs_the_conversation_of_lesson_01(lesson)
 
 
 FROM_THE_FILE = """
@@ -159,7 +166,7 @@ COUNTS_ON = 'connection.execute("select count(*) + 1 from chain").fetchone()[0]'
             "wrote entry 4",
             marks=FURTHER,
         ),
-        ("wait", GIVES_UP, 'return ""', "Your run: The chain breaks at 4"),
+        ("wait", GIVES_UP, 'return ""', "Your run: The chain breaks at entry 4"),
         pytest.param(
             "wait",
             "time.monotonic() + timeout",
@@ -169,6 +176,7 @@ COUNTS_ON = 'connection.execute("select count(*) + 1 from chain").fetchone()[0]'
         ),
         pytest.param("wait", "zk_id = %s", "zk_id >= %s order by zk_id", "exactly that entry", marks=FURTHER),
         pytest.param("wait", "time.monotonic() < deadline", "True", "you still waited", marks=FURTHER),
+        ("wait", "zk_id = %s", "zk_id >= %s order by zk_id desc", "wait_for(connection, 1, 1) returned"),
         ("deliver", "new.zk_id = 1 or ", "", "the first entry has no predecessor"),
         pytest.param("deliver", "- 1)", "- 1);", "Leave out the final semicolon", marks=FURTHER),
         pytest.param("deliver", "zk_id = new.zk_id - 1", "zk_id < new.zk_id", "entry 2 is missing", marks=FURTHER),
