@@ -1,13 +1,15 @@
 #!/bin/sh
 # Resolves the newest versions that pyproject.toml allows and locks them, with the hashes of every file of a version,
-# for Python 3.11 and later on Linux and macOS. Needs uv on PATH or in $UV. No index or download address is recorded.
+# for Python 3.11 and later on Linux and macOS. Takes uv from $UV, PATH or .venv. No index or download address is recorded.
 # Options go to uv: `scripts/lock.sh --upgrade` takes newer versions, without it only what must change changes.
 set -eu
 cd "$(dirname "$0")/.."
-compile() {
+PATH=$PATH:$PWD/.venv/bin
+resolve() {
     "${UV:-uv}" pip compile --quiet --universal --python-version 3.11 --generate-hashes \
-        --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh "$@" pyproject.toml
+        --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh "$@"
 }
+compile() { resolve "$@" pyproject.toml; }
 compile "$@" --all-extras --output-file requirements/all.txt requirements/build.in
 compile "$@" --constraint requirements/all.txt --output-file requirements/run.txt
 compile "$@" --constraint requirements/all.txt --extra servers --output-file requirements/servers.txt
@@ -16,3 +18,4 @@ compile "$@" --constraint requirements/all.txt --extra lab --group course --outp
 compile "$@" --constraint requirements/all.txt --constraint requirements/course.txt --extra lab --group image --output-file requirements/image.txt requirements/build.in
 compile "$@" --constraint requirements/image.txt --group hub --output-file requirements/hub.txt
 compile "$@" --constraint requirements/run.txt --group site --output-file requirements/site.txt requirements/build.in
+resolve "$@" --constraint requirements/all.txt --output-file requirements/uv.txt requirements/uv.in

@@ -122,9 +122,11 @@ pip() { "$venv/bin/python" -m pip "$@"; }
 lock=requirements/$group.txt
 
 size=
-case $group in run) size=" (35 MB to download)" ;; lab) size=" (145 MB to download)" ;; esac
+case $group in run) size=" (35 MB to download)" ;; lab) size=" (165 MB to download)" ;; esac
+installer=uv
+case $group in run | servers) installer=pip ;; esac # too few packages to pay for the download of uv
 say "Installing $(grep -c '^[a-z]' "$lock") packages into ${venv##*/}$size."
-if ! pip install --quiet --no-compile --no-deps --require-hashes --requirement "$lock"; then # it lists all dependencies
+if ! "$venv/bin/python" scripts/install.py --installer "$installer" "$lock"; then
     say "The packages could not be installed. The lines above say why."
     say "If pip reached no package index, set HTTPS_PROXY to the address of your proxy,"
     say "or name a mirror: pip config set global.index-url ADDRESS"
