@@ -11,3 +11,8 @@ dependencies:
   - openjdk>=17
   - pip:
       - --editable .[lab]
+      # to run the lessons under testbook: pytest tests/notebooks
+      - pytest>=9
+      - pytest-timeout>=2.4
+      - pytest-xdist>=3.8
+      - testbook>=0.4.2
