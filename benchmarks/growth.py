@@ -22,6 +22,7 @@ from uuid import UUID, uuid4
 import psutil
 
 from benchmarks.ladder import Bench
+from pghc._host import processes
 from pghc.chain import Row, extend
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.topologies import load
@@ -79,7 +80,7 @@ def memory(backend: Embedded) -> dict[str, float]:
     for node in backend.status().nodes:
         if node.pid:
             tree = [psutil.Process(node.pid), *psutil.Process(node.pid).children(recursive=True)]
-            size = sum(process.memory_full_info().pss for process in tree) / 2**20
+            size = sum(processes.memory(process.pid) for process in tree) / 2**20
             found[node.role] = round(found.get(node.role, 0.0) + size, 1)
     return found
 

@@ -6,6 +6,7 @@ This needs Chromium (scripts/browser.sh) and a running cluster.
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
 import statistics
 import threading
@@ -17,6 +18,7 @@ import psutil
 from playwright.sync_api import Page, sync_playwright
 
 from benchmarks.growth import memory
+from pghc._host import processes
 from pghc.cluster import Backend
 from pghc.cluster.backends import open_backend
 from pghc.cluster.local.embedded import Embedded
@@ -76,7 +78,7 @@ def remember(backend: Embedded, minutes: int) -> None:
             page.request_gc()
             heap = page.evaluate("performance.memory.usedJSHeapSize") / 2**20
             sizes = memory(backend) | {"clients": written_by(psutil.Process()), "page": heap}
-            sizes["this"] = psutil.Process().memory_full_info().pss / 2**20
+            sizes["this"] = processes.memory(os.getpid()) / 2**20
             if not names:
                 names = list(sizes)
                 print(f"{'minute':>6} {'appends':>9}", *(f"{name:>11}" for name in names), flush=True)
@@ -87,7 +89,7 @@ def remember(backend: Embedded, minutes: int) -> None:
 def written_by(process: psutil.Process) -> float:
     """Megabytes of the processes of a run's clients."""
     ours = [each for each in process.children(recursive=True) if "pghc.workload.child" in each.cmdline()]
-    return sum(each.memory_full_info().pss for each in ours) / 2**20
+    return sum(processes.memory(each.pid) for each in ours) / 2**20
 
 
 def main() -> None:
