@@ -31,3 +31,8 @@ def test_a_message_without_an_acknowledgement_is_delivered_everywhere_or_nowhere
     assert first_broken("ab", "a", {"us": "a", "eu": "a"}, ["us", "eu"]) is None
     assert first_broken("ab", "a", {"us": "ab", "eu": "ab"}, ["us", "eu"]) is None
     assert first_broken("ab", "a", {"us": "ab", "eu": "a"}, ["us", "eu"]).name == "Agreement"
+
+
+def test_a_lagging_region_does_not_hide_that_the_other_two_differ_in_order():
+    broken = first_broken("ab", "ab", {"us": "ab", "eu": "", "ap": "ba"}, ["us", "ap"])
+    assert (broken.name, broken.regions) == ("Total order", ("us", "ap"))

@@ -83,6 +83,11 @@ def test_the_last_entries_of_a_right_chain_are_valid_and_the_anchor_is_stated(le
     assert verdict.checked == {"entries": len(rows), "links": len(rows) - (rows[0].zk_id > 1)}
 
 
+def test_a_whole_chain_that_lacks_its_first_entry_has_a_gap() -> None:
+    verdict = verify_chain(GOOD[1:], whole=True)
+    assert ("gap", 1) in [(anomaly.kind, anomaly.zk_id) for anomaly in verdict.anomalies]
+
+
 def test_an_empty_chain_is_unknown() -> None:
     assert verify_chain([]).valid is None
     assert verify_chain([], GOOD[0]).exit_code == 2
