@@ -5,6 +5,7 @@ on:
   pull_request:
   schedule:
     - cron: "17 3 * * 1" # weekly: the tests marked exhaustive, macOS, and `make test`, which a new Python may break
+  workflow_dispatch: # the weekly jobs, started by hand
 permissions:
   contents: read
 concurrency:
@@ -20,10 +21,10 @@ jobs:
         os: [ubuntu-24.04, ubuntu-24.04-arm]
         python: ["3.11"] # the oldest; .ci/run itself fetches the newest from conda-forge, for `make test`
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests run released commits
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: ${{ matrix.python }}
           cache: pip
@@ -32,16 +33,16 @@ jobs:
         env:
           PYTHON: python${{ matrix.python }}
   macos: # the README's commands without Docker
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: macos-15
     timeout-minutes: 90
     env:
       PYTHON: python3.13
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests run released commits
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
           cache: pip
@@ -56,7 +57,7 @@ jobs:
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: docker build -t pghc-lab .
       - run: docker run --rm --network none pghc-lab pghc demo --fast
   kind:
@@ -67,10 +68,10 @@ jobs:
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests run released lessons
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
           cache: pip
@@ -81,14 +82,14 @@ jobs:
         env:
           PYTHON: python3.11
           PGHC_KIND_LOGS: ${{ runner.temp }}/kind-logs
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: kind-logs-${{ matrix.os }}
           path: ${{ runner.temp }}/kind-logs
           retention-days: 14
   exhaustive:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     strategy:
@@ -110,10 +111,10 @@ jobs:
           - weekly_class_kind
           - weekly_others_kind
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests run released commits
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
           cache: pip
@@ -125,7 +126,7 @@ jobs:
         env:
           PYTHON: python3.11
           PGHC_KIND_LOGS: ${{ runner.temp }}/kind-logs
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure() && endsWith(matrix.stage, '_kind')
         with:
           name: ${{ matrix.stage }}-logs-${{ matrix.os }}
