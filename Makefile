@@ -14,7 +14,7 @@ endif
 TESTS :=
 # The tests of `make test`, by their markers. Of a folder or file in TESTS, it runs the same tests as `make test-all`
 ALL := not slow and not kind
-WHICH := $(if $(filter tests%,$(TESTS)),$(ALL),essential)
+WHICH := $(if $(filter tests%,$(TESTS)),$(ALL),basic)
 # The processes cannot share the cluster in PGHC_DIR
 PYTEST = env -u PGHC_DIR .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
 
@@ -36,7 +36,7 @@ lab: ## The lessons in JupyterLab, with a running cluster; Ctrl-C stops both
 watch: ## The live page in your browser; Ctrl-C stops the page and its cluster
 	@scripts/pghc.sh lab watch
 
-test: check pytest ## The checks and unit tests; then the core, guarantees, anomalies and lessons 01 to 04 on real servers
+test: check-and-prepare pytest ## The checks and the quick unit tests; then each guarantee and lessons 01 to 04 on real servers
 
 test-all: check servers ## The checks, and all tests but the slow ones and those on Kubernetes
 	$(PYTEST) -m "$(ALL)" $(TESTS)
@@ -90,6 +90,16 @@ clean: ## Delete your cluster with its data, .venv, and files that tools left
 .PHONY: servers
 servers: all
 	@.venv/bin/python -m pghc._host.server_programs
+
+# mypy takes one core, so the other one prepares the tests meanwhile
+.PHONY: check-and-prepare
+check-and-prepare: all
+	@$(MAKE) --no-print-directory --jobs 2 check servers .venv/.compiled
+
+# mypy checks only for the system on which it runs, unless it is told another
+.PHONY: check-macos
+check-macos: all
+	.venv/bin/mypy --platform darwin --cache-dir .mypy_cache/darwin
 
 # The tests that WHICH selects, without the checks
 .PHONY: pytest

@@ -10,7 +10,11 @@ from xdist.scheduler import LoadFileScheduling
 TESTS = Path(__file__).parent
 
 #: These selections need only the unit tests, and the files that contain one of these marks.
-MARKS_OF_SELECTION = {"essential": ("mark.make_test",), "essential or django": ("mark.make_test", "mark.django")}
+MARKS_OF_SELECTION = {
+    "basic": ("mark.make_test",),
+    "essential": ("mark.make_test", "mark.thorough"),
+    "essential or django": ("mark.make_test", "mark.thorough", "mark.django"),
+}
 
 #: Long files whose tests share only cheap fixtures, so that all processes may take a part.
 SPREAD = (
@@ -63,9 +67,14 @@ def _is_unit_test(path: Path) -> bool:
 def _mark(item: pytest.Item) -> None:
     if item.get_closest_marker("exhaustive"):
         item.add_marker("slow")
+    if item.get_closest_marker("kind") and "kind" not in item.config.option.markexpr:
+        item.add_marker(pytest.mark.skip(reason="it may create a cluster or an image, so it runs only with `-m kind`"))
     if item.get_closest_marker("slow") or item.get_closest_marker("kind"):
         return
-    if item.get_closest_marker("make_test") or _is_unit_test(item.path):
+    is_thorough = item.get_closest_marker("thorough")
+    if item.get_closest_marker("make_test") or (_is_unit_test(item.path) and not is_thorough):
+        item.add_marker("basic")
+    if item.get_closest_marker("basic") or is_thorough:
         item.add_marker("essential")
 
 

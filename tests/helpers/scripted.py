@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import sys
 from functools import cache
 from pathlib import Path
 
@@ -41,6 +42,8 @@ class Machine:
     """A PATH of its own, and a checkout whose scripts/venv.sh only writes its argument to ``installs``."""
 
     def __init__(self, directory: Path) -> None:
+        if sys.platform != "linux":
+            pytest.skip("the scripts' tests need Linux, with its /proc and its GNU tools")
         if not has_bash_5():
             pytest.skip("the scripts need bash 5 and timeout")
         self.checkout, self.installs = directory / "checkout", directory / "installs"

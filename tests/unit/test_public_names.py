@@ -19,6 +19,8 @@ from pghc._host import conda
 from pghc.compat.table import MOVED, REST
 from tests.helpers import ROOT
 
+pytestmark = pytest.mark.thorough
+
 
 def python(code: str) -> str:
     """What a new Python process prints."""

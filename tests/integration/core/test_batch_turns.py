@@ -13,7 +13,7 @@ from pghc.core._guards.owners import OWNS, statement_to_own
 from pghc.lab.database import Database
 from tests.helpers.ordered import end, one_batch
 
-pytestmark = pytest.mark.make_test
+pytestmark = pytest.mark.thorough
 
 US = "us-east"
 SCHEMA = """

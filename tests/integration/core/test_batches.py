@@ -21,7 +21,7 @@ from pghc.lab.database import Database
 from tests.helpers.ordered import catch_up, end, everywhere, one_batch
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.make_test
+pytestmark = pytest.mark.thorough
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 PATIENT = {"timeout": 120, "patience": 60, "idle_timeout": 60}
@@ -94,6 +94,7 @@ def no_number_is_empty(db):
 # Batches
 
 
+@pytest.mark.make_test
 def test_waiting_callers_take_their_numbers_in_one_request_and_commit_one_by_one(db, writer, connections):
     numbers = [each.result() for each in one_batch(writer, [end] * 70)]
     assert numbers == list(range(numbers[0], numbers[0] + 70))

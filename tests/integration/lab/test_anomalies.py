@@ -20,7 +20,7 @@ from tests.helpers import ROOT
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.make_test
+pytestmark = pytest.mark.thorough
 
 PAGE = (ROOT / "docs/explore/anomalies.md").read_text()
 EXPERIMENTS = {

@@ -19,6 +19,8 @@ import pytest
 
 from tests.unit.api.test_requests import VIEW
 
+pytestmark = pytest.mark.thorough
+
 # The limit of a request is one second here, beside the timeout of an append
 NODE = """import runpy, sys, pghc.api.process as process
 process.VERIFY, process.GRACE = 0, 1

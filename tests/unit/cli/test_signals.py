@@ -9,6 +9,8 @@ from functools import partial
 
 import pytest
 
+pytestmark = pytest.mark.thorough
+
 PROGRAM = """
 import atexit, contextlib, signal, time
 from pghc.cli import commands, interrupts, main

@@ -18,6 +18,8 @@ from pghc.lab._course.statements import select_for, statements_of
 from tests.helpers import ROOT
 from tests.helpers.submissions import with_answers
 
+pytestmark = pytest.mark.thorough
+
 NOTEBOOKS = ROOT / "notebooks"
 PROJECT = ROOT / "scripts/project"
 

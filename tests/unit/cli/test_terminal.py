@@ -39,6 +39,8 @@ from pghc.live.elsewhere import for_any_terminal
 from pghc.verify.checker import verify_chain
 from pghc.writers import NAMES
 
+pytestmark = pytest.mark.thorough
+
 COMMANDS = [command.name or command.callback.__name__ for command in app.registered_commands if command.callback]
 REGIONS = ("us-east", "us-east-2", "ap-south")
 

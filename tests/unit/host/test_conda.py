@@ -26,6 +26,8 @@ from rattler import Subdir
 from pghc._host import conda, directories, environments
 from tests.helpers.waiting import lives, until
 
+pytestmark = pytest.mark.thorough
+
 PACKAGE = "where-1-0.tar.bz2"
 PLACEHOLDER = "/opt/placeholder"
 #: conda would run this script after it has installed the package.

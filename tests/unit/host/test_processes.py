@@ -25,6 +25,8 @@ from pghc.workload.clients import Job
 from pghc.workload.processes import ClientProcesses, recorded
 from tests.helpers.waiting import until
 
+pytestmark = pytest.mark.thorough
+
 #: A process whose child takes its time to end: it has much memory to give back.
 FAMILY = """
 import os, time

@@ -13,6 +13,8 @@ from tests.helpers import ROOT, raft_election, raft_mistakes
 from tests.helpers.raft_lesson import source
 from tests.helpers.raft_project import Server
 
+pytestmark = pytest.mark.thorough
+
 PROJECT = ROOT / "scripts/project"
 
 

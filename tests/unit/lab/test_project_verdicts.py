@@ -9,6 +9,8 @@ from pghc import checks
 from tests.helpers import raft_project
 from tests.unit.lab.test_raft import lab_of_links
 
+pytestmark = pytest.mark.thorough
+
 SOURCE = inspect.getsource(raft_project)
 TYPES = """
 from dataclasses import asdict, dataclass

@@ -23,6 +23,8 @@ from pghc.lab._raft.processes.servers import Servers, pack
 from pghc.plumbing._lifetime import polls
 from tests.helpers import ROOT
 
+pytestmark = pytest.mark.thorough
+
 NOTEBOOKS = ROOT / "notebooks"
 
 

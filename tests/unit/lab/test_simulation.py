@@ -22,6 +22,8 @@ from tests.helpers import raft_mistakes as mistakes
 from tests.helpers.raft_lesson import cells, source
 from tests.helpers.raft_snapshots import Snapshotting
 
+pytestmark = pytest.mark.thorough
+
 #: With three servers these do no harm, because one follower's copy has already committed the entry.
 NEED_FIVE = ("keeps the copies of its last term as leader", "counts a reply of an older term")
 #: The tests of lesson 15 have this one.

@@ -45,6 +45,8 @@ from pghc.writers import NAMES, broadcast, causal, locked, naive, new_request_id
 from tests.helpers.stand_ins import a_sequencer
 from tests.helpers.waiting import until
 
+pytestmark = pytest.mark.thorough
+
 VIEW = View("us-east", load(), {}, Credentials())
 MODULES = {"naive": naive, "numbered": numbered, "locked": locked, "causal": causal, "broadcast": broadcast}
 ALONE = NAMES[:3]  # each append in its caller's thread

@@ -14,6 +14,8 @@ from tests.helpers import ROOT
 from tests.helpers.scripted import WAIT, Machine
 from tests.parts import ON_KIND, WITHOUT_KIND
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:
@@ -79,8 +81,19 @@ def test_the_workflow_runs_kind_in_a_job_of_its_own_and_keeps_its_logs():
 def test_the_workflow_runs_the_demo_and_the_tests_on_macos_weekly():
     job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["macos"]
     assert job["runs-on"].startswith("macos-")
-    assert job["if"] == "github.event_name == 'schedule'"
+    assert job["if"] == "github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'"
     assert [step["run"] for step in job["steps"] if "run" in step] == ["make demo", "make test"]
+
+
+def test_every_weekly_job_can_be_started_by_hand():
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())
+    assert "workflow_dispatch" in workflow[True]  # YAML reads the key `on` as a boolean
+    assert all("== 'workflow_dispatch'" in job["if"] for job in workflow["jobs"].values() if "if" in job)
+
+
+def test_a_type_error_on_macos_fails_the_checks(stand_ins):
+    stand_ins.variables["FAILING"] = "check-macos"
+    assert results(stand_ins.run("../.ci/run"))["checks"] == "FAILED"
 
 
 def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_ins: Machine) -> None:

@@ -13,6 +13,8 @@ from tests.helpers.cases import exhaustive_except
 from tests.helpers.scripted import WAIT
 from tests.selection import SPREAD, TESTS
 
+pytestmark = pytest.mark.thorough
+
 [BY_FILE] = re.findall(r"^PYTEST = .* (--dist .*)", (ROOT / "Makefile").read_text(), re.MULTILINE)
 
 
@@ -60,7 +62,31 @@ def test_make_test_has_the_unit_tests_and_the_marked_ones_unless_they_are_long(r
         "test_c.py": "pytestmark = pytest.mark.make_test\n@pytest.mark.kind\ndef test_kind(): pass",
         "test_d.py": "raise ImportError('a file without the mark is not even imported')",
     }
-    assert passed(run(files, "-m", "essential")) == ["unit", "marked"]
+    assert passed(run(files, "-m", "basic")) == ["unit", "marked"]
+
+
+@pytest.mark.parametrize(
+    ("markers", "tests"), [("basic", {"chosen"}), ("essential or django", {"unit", "chosen", "variant", "other"})]
+)
+def test_make_test_leaves_the_thorough_tests_to_ci_except_for_chosen_ones(run, markers, tests):
+    thorough = "pytestmark = pytest.mark.thorough\n"
+    files = {
+        "unit/test_a.py": thorough + "def test_unit(): pass",
+        "test_b.py": thorough + "def test_variant(): pass\n@pytest.mark.make_test\ndef test_chosen(): pass",
+        "test_c.py": thorough + "def test_other(): pass",
+    }
+    assert set(passed(run(files, "-m", markers))) == tests
+
+
+@pytest.mark.parametrize(("markers", "test"), [("", "local"), ("not slow", "local"), ("kind", "cluster")])
+def test_a_test_on_kubernetes_runs_only_if_its_mark_is_asked_for(run, markers, test):
+    files = {"test_a.py": "def test_local(): pass\n@pytest.mark.kind\ndef test_cluster(): pass"}
+    assert passed(run(files, "-m", markers)) == [test]
+
+
+def test_a_plain_run_prints_no_times(run, monkeypatch):
+    monkeypatch.delenv("PGHC_TEST_TIMES", raising=False)
+    assert not re.search("seconds per file|slowest", run({"test_a.py": "def test_a(): pass"}))
 
 
 @pytest.mark.parametrize(("part", "test"), [("releases", "old"), ("others", "new"), ("others_kind", "new_on_kind")])
@@ -69,7 +95,7 @@ def test_a_test_is_in_one_part_even_if_no_part_names_its_folder(run, part, test)
         "released/test_a.py": "def test_old(): pass",
         "new/test_b.py": "def test_new(): pass\n@pytest.mark.kind\ndef test_new_on_kind(): pass",
     }
-    assert passed(run(files, f"--part={part}")) == [test]
+    assert passed(run(files, f"--part={part}", "-m", "kind or not kind")) == [test]
 
 
 def test_no_cluster_idles_during_the_files_that_need_none(run):
@@ -95,7 +121,8 @@ def test_one_process_runs_a_whole_file_unless_it_is_spread(run):
     assert sorted(file for _, file in ran) == [spread, spread, whole]
 
 
-def test_a_run_in_several_processes_prints_the_time_of_each_file_with_its_fixtures(run):
+def test_a_run_in_several_processes_prints_the_time_of_each_file_with_its_fixtures(run, monkeypatch):
+    monkeypatch.setenv("PGHC_TEST_TIMES", "1")
     fixture = "import time\n@pytest.fixture\ndef pause(): time.sleep(0.2); yield; time.sleep(0.2)\n"
     files = {"test_a.py": "def test_a(): pass", "test_b.py": f"{fixture}def test_b(pause): time.sleep(0.2)"}
     lines = re.findall(r"^ *([\d.]+) tests/(\S+)$", run(files, "-n", "2"), re.MULTILINE)

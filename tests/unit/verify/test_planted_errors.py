@@ -12,6 +12,8 @@ from pghc.chain import Row, extend, link, successor
 from pghc.verify.checker import KINDS, Verdict, check, verify_chain
 from pghc.verify.history import Event, Final, Read
 
+pytestmark = pytest.mark.thorough
+
 REGIONS = ("us-east", "eu-west", "ap-south")
 APPENDS = 9_000
 #: The entry at which errors are planted, well within a line of the finals.

@@ -38,6 +38,8 @@ from pghc.writers import Base, Writer
 from tests.helpers.waiting import until
 from tests.unit.plumbing.test_queue_answers import a_writer
 
+pytestmark = pytest.mark.thorough
+
 VIEW = View("us-east", load(), {}, Credentials())
 LOST = Indefinite("no answer in time")
 

@@ -42,6 +42,8 @@ from tests.helpers import ROOT
 from tests.helpers.scripted import has_bash_5
 from tests.helpers.waiting import eventually
 
+pytestmark = pytest.mark.thorough
+
 SURROUNDINGS = ROOT / "cluster/surroundings.sh"
 NO_ENGINE = "the container engine did not answer in time"
 NAMES = ("x-control-plane", "x-worker", "x-worker2", "x-worker3")

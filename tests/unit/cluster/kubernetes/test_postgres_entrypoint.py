@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,7 +19,10 @@ from tests.helpers import ROOT
 from tests.helpers.scripted import has_bash_5
 from tests.helpers.waiting import eventually, until
 
-pytestmark = pytest.mark.skipif(not has_bash_5(), reason="the script needs bash 5")
+pytestmark = [
+    pytest.mark.thorough,
+    pytest.mark.skipif(sys.platform != "linux" or not has_bash_5(), reason="the script needs Linux and bash 5"),
+]
 
 SCRIPT = ROOT / "cluster/images/postgres/server.sh"
 #: What is the pod's own: here in a directory of the test. No process of this machine is looked at.

@@ -8,6 +8,8 @@ from pghc.cluster.kubernetes import programs
 from pghc.errors import ClusterError
 from tests.helpers.scripted import WAIT, Machine
 
+pytestmark = pytest.mark.thorough
+
 
 def test_a_script_learns_that_its_steps_go_to_a_progress_line(tmp_path, monkeypatch):
     machine = Machine(tmp_path)

@@ -7,6 +7,8 @@ import pytest
 
 from tests.helpers.scripted import ENGINE, Machine, refused
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:

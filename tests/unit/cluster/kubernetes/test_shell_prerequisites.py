@@ -22,6 +22,8 @@ from pghc.cluster.topologies import load
 from tests.helpers import ROOT
 from tests.helpers.scripted import CLUSTER, ENGINE, LONG, WAIT, Machine, refused
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:

@@ -7,6 +7,8 @@ import pytest
 from tests.helpers import ROOT
 from tests.helpers.scripted import ENGINE, Machine, refused
 
+pytestmark = pytest.mark.thorough
+
 MAKE_KIND = "../scripts/pghc.sh lab lab --backend kind"
 
 

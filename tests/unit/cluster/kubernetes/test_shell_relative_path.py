@@ -1,6 +1,10 @@
 """The scripts of cluster/ with a relative folder in PATH. Programs are stand-ins."""
 
+import pytest
+
 from tests.helpers.scripted import ENGINE, Machine
+
+pytestmark = pytest.mark.thorough
 
 
 def test_a_kubectl_in_a_relative_folder_of_the_path_is_linked_by_its_whole_path(tmp_path):

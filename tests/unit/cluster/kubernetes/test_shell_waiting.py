@@ -11,6 +11,8 @@ import yaml
 
 from tests.helpers.scripted import Machine
 
+pytestmark = pytest.mark.thorough
+
 #: The stand-ins learn the time from this file, in which each `sleep` of up.sh is five minutes.
 MINUTES = '$(< "$HOME/minutes")'
 NEVER = 1000
