@@ -50,15 +50,17 @@ def _pip_settings() -> dict[str, str]:
     """The settings that `pip install` takes from its files and from the environment."""
     audible = os.environ | {"PIP_QUIET": "0"}  # a quiet pip lists nothing
     done = subprocess.run([*_PIP, "config", "list"], env=audible, capture_output=True, text=True, timeout=_TIMEOUT)
-    sections: dict[str, dict[str, str]] = {"global": {}, "install": {}, ":env:": {}}
+    sections: dict[str, dict[str, set[str]]] = {"global": {}, "install": {}, ":env:": {}}
     for section, name, quoted in re.findall(r"^(global|install|:env:)\.([^=\n]+)=(.+)$", done.stdout, re.MULTILINE):
-        value = ast.literal_eval(quoted)
-        if sections[section].get(name, value) != value:  # the list does not say which file wins
-            raise _NeedsPip(f"pip's configuration has two values for {name}")
-        sections[section][name] = value
+        sections[section].setdefault(name, set()).add(ast.literal_eval(quoted))
     if "quiet" not in sections[":env:"]:
         raise _NeedsPip("pip's configuration could not be read")
-    return {name: value for section in sections.values() for name, value in section.items() if value}
+    # A later section overrides an earlier one, unless its value is empty
+    settings = {name: values for section in sections.values() for name, values in section.items() if any(values)}
+    for name, values in settings.items():
+        if len(values) > 1:  # the list does not say which file wins
+            raise _NeedsPip(f"pip's configuration has two values for {name}")
+    return {name: value for name, [value] in settings.items()}
 
 
 def _uv_environment(settings: dict[str, str]) -> dict[str, str]:

@@ -94,7 +94,7 @@ class Checkout:
         return f"{name}=={version} --hash=sha256:{hashlib.sha256(wheel.read_bytes()).hexdigest()}\n"
 
     def configure(self, *lines):
-        (self.root / "pip.conf").write_text("\n".join(["[global]", *lines]))
+        (self.root / "pip.conf").write_text("\n".join(["[install]", *lines]))  # it overrides the system's [global]
 
     def start(self):
         output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
@@ -138,7 +138,7 @@ def checkout(tmp_path, index):
 
 def test_uv_asks_only_the_index_of_pip_conf_and_shows_its_password_nowhere(checkout, index, empty):
     wrong, right = f"http://{empty.host}", f"http://me:secret@{index.host}"
-    checkout.configure(f"index-url = {wrong}", "quiet = 1", "find-links = gone", "[install]", f"index-url = {right}")
+    checkout.configure(f"index-url = {right}", "find-links = gone", "[global]", "quiet = 1", f"index-url = {wrong}")
     checkout.variables["UV_INDEX"] = wrong
     (checkout.root / "uv.toml").write_text(f'[[index]]\nurl = "{wrong}"')
     said = checkout.install()
@@ -146,6 +146,13 @@ def test_uv_asks_only_the_index_of_pip_conf_and_shows_its_password_nowhere(check
     assert Request("uv", f"Basic {b64encode(b'me:secret').decode()}") in index.requests
     assert empty.requests == []
     assert "secret" not in said + (checkout.root / "arguments").read_text()
+
+
+@FURTHER
+def test_the_index_of_an_overridden_file_is_not_asked(checkout, empty):
+    (checkout.root / ".venv-hub/pip.conf").write_text(f"[install]\nindex-url = http://{empty.host}")
+    checkout.install()
+    assert empty.requests == []
 
 
 def test_both_installers_refuse_a_package_with_another_hash(checkout, index):
