@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -262,15 +262,19 @@ class _Placer:
         tag = self._arrival_tag(message, region, is_wrong=is_wrong)
         return Path(Fate.SEEN, start, end, is_wrong, tag, held_until)
 
+    def _precedes_any(self, message: Message, labels: Collection[str], region: str) -> bool:
+        """Whether one of these writes arrives later. The earlier label then goes to the left, to avoid an overlap."""
+        times = [each.seen[region] for each in self._messages if each.label in labels and region in each.seen]
+        return message.seen[region] < max(times)
+
     def _arrival_tag(self, message: Message, region: str, *, is_wrong: bool) -> Tag | None:
         """The label of an arrival that explains a wrong order, a fork or a hold-back. Other arrivals have none."""
         text = f"{_name(message)} arrives"
-        if is_wrong:  # two close labels would overlap, so the earlier one goes to the left
-            times = [each.seen[region] for each in self._messages if each.label in self._wrong and region in each.seen]
-            return Tag(text, is_below=True, is_left=message.seen[region] < max(times))
+        if is_wrong:
+            return Tag(text, is_below=True, is_left=self._precedes_any(message, self._wrong, region))
         if message.label in self._rivals:
             comes_from_above = self.heights[region] < self.heights[message.origin]
-            return Tag(f"from {message.origin}", is_below=comes_from_above)
+            return Tag(f"from {message.origin}", comes_from_above, self._precedes_any(message, self._rivals, region))
         if region in self._holding_regions and (message.label, region) not in self._held:
             return Tag(text, is_below=False)
         return None

@@ -14,6 +14,8 @@ from pghc.lab.plots.base import Plot, bare, shade, tag
 from pghc.lab.writes import Message
 
 LOG = "ZooKeeper's log"
+#: An arrow that bends early crosses the line in the middle after about this share of its time.
+_EARLY_SHARE = 0.17
 
 
 def spacetime(
@@ -42,7 +44,7 @@ def spacetime(
     if diagram.cut is not None:
         shade(axes, [(*diagram.cut, "the links are cut")])
     for each in diagram.writes:
-        _draw_write(axes, each)
+        _draw_write(axes, each, diagram)
     axes.set_yticks(list(lanes.values()), list(lanes))
     axes.set_ylim(-len(regions) + 0.35, max(lanes.values()) + 0.6)
     axes.set_xlim(-0.04 * diagram.width, 1.1 * diagram.width)
@@ -59,7 +61,7 @@ def _draw_lanes(axes: Axes, lanes: dict[str, float]) -> None:
         axes.axhline(height, color=GREY, linewidth=1, linestyle=style, zorder=1)
 
 
-def _draw_write(axes: Axes, placed: Write) -> None:
+def _draw_write(axes: Axes, placed: Write, diagram: Diagram) -> None:
     """Draw a write with its log entry, its paths to the other regions and its label."""
     colour = COLOURS[placed.region_index % len(COLOURS)]
     at, logged_at = placed.at, placed.logged_at
@@ -67,19 +69,18 @@ def _draw_write(axes: Axes, placed: Write) -> None:
         axes.plot([logged_at.x, at.x], [logged_at.y, at.y], color=colour, linewidth=0.8, linestyle=":")
         axes.plot(logged_at.x, logged_at.y, "D", color=colour, markersize=4)
     for path in placed.paths:
-        _draw_path(axes, path, placed, colour)
+        _draw_path(axes, path, placed, colour, early=_crosses_early(path, diagram))
     axes.plot(at.x, at.y, "o", color=colour, markersize=8, zorder=4)
     if placed.tag is not None:
         tag(axes, placed.tag.text, at.x, at.y, colour, below=placed.tag.is_below)
 
 
-def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str) -> None:
+def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str, *, early: bool) -> None:
     colour, weight = (RED, 2.4) if path.is_wrong else (region_colour, 1.3)
     end = path.end
     if path.held_until is not None:
         draw_wait(axes, placed.label, end.x, path.held_until, end.y, colour)
     if path.fate is Fate.SEEN:
-        early = _crosses_early(path, placed.paths)
         bridge(axes, path.start, end, colour, early=early, linewidth=weight, shrinkA=0, shrinkB=0)
     elif path.fate is Fate.REFUSED:
         _draw_line(axes, path, colour, weight, "-")
@@ -93,11 +94,19 @@ def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str) -> Non
         tag(axes, path.tag.text, end.x, end.y, colour, below=path.tag.is_below, left=path.tag.is_left)
 
 
-def _crosses_early(path: Path, paths: Sequence[Path]) -> bool:
-    """Whether a late crossing of another region's line would touch the same row's arrival there."""
+def _crosses_early(path: Path, diagram: Diagram) -> bool:
+    """Whether an early crossing of another region's line keeps further from the marks there than a late one."""
+    marks = []
+    for each in diagram.writes:
+        marks += [each.at, *(other.end for other in each.paths)]
     low, high = sorted([path.start.y, path.end.y])
-    late = path.start.x + 0.65 * (path.end.x - path.start.x)
-    return any(low < other.end.y < high and other.end.x > late for other in paths)
+    crossed = [mark.x for mark in marks if low < mark.y < high]
+
+    def clearance(share: float) -> float:
+        crossing = path.start.x + share * (path.end.x - path.start.x)
+        return min((abs(x - crossing) for x in crossed), default=0.0)
+
+    return clearance(_EARLY_SHARE) > clearance(1 - _EARLY_SHARE)
 
 
 def _draw_line(axes: Axes, path: Path, colour: str, weight: float, style: str) -> None:

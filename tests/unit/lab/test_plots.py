@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 import networkx as nx
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from matplotlib.colors import to_rgb
@@ -323,3 +324,12 @@ def test_colours_differ_in_lightness_or_marker_so_that_print_tells_them_apart() 
     assert len(set(colours.MARKERS)) == len(colours.COLOURS) == len(colours.STYLES)
     for one, other in zip(colours.COLOURS, colours.COLOURS[1:], strict=False):
         assert abs(lightness(one) - lightness(other)) > 0.08
+
+
+@pytest.mark.parametrize(("written", "early"), [(17, False), (83, True)])
+def test_an_arrow_crosses_a_line_away_from_a_write_there(written: int, early: bool) -> None:
+    passing = Message("passing", "us-east", {"us-east": 0, "ap-south": 100})
+    plot = plots.spacetime(REGIONS, [passing, Message("own", "eu-west", {"eu-west": written})])
+    [gap] = plot.axes[0].patches
+    _, (bend, _), *_ = gap.get_path().vertices
+    assert (bend < 50) == early
