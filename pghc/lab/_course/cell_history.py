@@ -66,10 +66,16 @@ def _statements_in(run: _CellRun) -> Iterator[PastStatement]:
             if model is not None or call["name"] != call["answer"]:
                 [assignment] = statements_of(f"{call['name']} = {call['answer']}")
                 yield PastStatement(assignment, model)
-        elif each.uses_at_once & {"get_ipython", "exec", "lab"} or (each.is_import and not each.defines):
+        elif _is_opaque(each):
             yield PastStatement(replace(each, defines=each.defines | unexplained), is_opaque=True)
         else:
             yield PastStatement(each)
+
+
+def _is_opaque(statement: CellStatement) -> bool:
+    if statement.is_import:
+        return not statement.defines  # import *
+    return statement.code.startswith("if __name__") or bool(statement.uses_at_once & {"get_ipython", "exec", "lab"})
 
 
 def _begin_cell(cell: Any) -> None:

@@ -37,6 +37,7 @@ _LIVE = (Lab, Database, Connection, KazooClient, IOBase)
 #: Places before and after all statements of the notebook.
 _START, _END = -1, sys.maxsize
 _IMPORT_SECONDS = 60
+_OF_EVERY_MODULE = {*vars(ModuleType("")), "__builtins__", "__file__"}
 
 
 class HomeModule:
@@ -48,6 +49,7 @@ class HomeModule:
         self._parts: list[tuple[int, CellStatement]] = []  # each with its place among the past statements
         self._values: dict[str, object] = {}  # what each name must mean after the import
         self._given: set[str] = set()
+        self._undefined: set[str] = set()
         self._visited: set[tuple[str, int]] = set()
 
     def add(self, value: object, name: str | None = None) -> None:
@@ -69,6 +71,8 @@ class HomeModule:
     def text(self) -> str:
         """The source, with the imports at the top."""
         parts = [part for _, part in sorted(dict.fromkeys(self._parts), key=lambda each: each[0])]
+        if missing := self._undefined.difference(*map(_declared_global, parts)):
+            raise BadInput(f"your code uses `{min(missing)}`, which is not defined", "Run the cell that defines it.")
         bindings: Counter[str] = Counter()
         for names in {part.code: part.defines for part in parts}.values():
             bindings.update(names)
@@ -80,11 +84,13 @@ class HomeModule:
     def _binding(self, name: str, before: int) -> int:
         """The place of the last statement that has bound the name, or `_START`."""
         places = [place for place, past in enumerate(self._past[:before]) if name in past.statement.defines]
-        return max(places, default=_START)
+        if not places or self._past[places[-1]].statement.code.startswith("del "):
+            return _START
+        return places[-1]
 
     def _add_name(self, name: str, when: int) -> None:
         """Add what a name of the notebook has meant at the place ``when``."""
-        if name in self._given or name.startswith("__") or (name, when) in self._visited:
+        if name in self._given or name in _OF_EVERY_MODULE or (name, when) in self._visited:
             return
         self._visited.add((name, when))
         place = self._binding(name, when)
@@ -144,7 +150,7 @@ class HomeModule:
         if name == "display":
             self._write(_START, "from IPython.display import display")
         elif not hasattr(builtins, name):
-            raise BadInput(f"your code uses `{name}`, which is not defined", "Run the cell that defines it.")
+            self._undefined.add(name)
 
     def _add_value(self, name: str, value: object, place: int) -> None:
         if not name.isidentifier():
@@ -205,6 +211,11 @@ def try_import(text: str) -> None:
             raise BadInput(f"your code fails outside this notebook ({reason})", remedy) from error
 
 
+def _declared_global(statement: CellStatement) -> set[str]:
+    """The names that the statement's functions may define when they are called."""
+    return {name for node in ast.walk(ast.parse(statement.code)) if isinstance(node, ast.Global) for name in node.names}
+
+
 def _only_here(name: str) -> BadInput:
     thing = "a line with % or !" if name == "get_ipython" else f"`{name}`"
     what = f"your code depends on {thing}, which works only in this notebook"
@@ -217,6 +228,8 @@ def _literal(value: object) -> str | None:
         return f'float("{value}")'
     if type(value) is str and "\n" in value and not set(value) & set('"\\\r\0'):
         return f'"""{value}"""'
+    if type(value) is set and value and (items := _literal(sorted(value, key=repr))):
+        return f"set({items})"  # sorted, so that each run saves the same text
     if type(value) in (str, bytes, int, float, bool, type(None), tuple, list, dict):
         with suppress(ValueError, SyntaxError):
             if ast.literal_eval(repr(value)) == value:

@@ -20,6 +20,12 @@ def test_a_constant_keeps_its_value_in_the_file(tmp_path, value):
     assert runpy.run_path(file)["CONSTANT"] == value
 
 
+def test_a_different_file_is_kept_and_an_equal_one_is_not_saved_again(tmp_path):
+    for number in (1, 2, 2):
+        take_home(str(tmp_path / "order.py"), N=number)
+    assert {file.stem: runpy.run_path(str(file))["N"] for file in tmp_path.iterdir()} == {"order": 1, "order2": 2}
+
+
 def test_a_program_without_a_notebook_gets_an_error(tmp_path):
     with pytest.raises(BadInput, match="THING"):
         take_home(str(tmp_path / "order.py"), THING=object())
@@ -69,6 +75,11 @@ STYLES = {
     "answered": ["def f(): return 7", "f = or_model(f, '04-wait')"],
     "model": [MODEL, "from time import time", "def f(): return len(wait_for(None, 0, 1)) + 7"],
     "wrapped_model": [MODEL, "old = wait_for\nwait_for = lambda: old(None, 0, 1)", "f = lambda: len(wait_for()) + 7"],
+    "global": ["def start():\n    global N\n    N = 7", "def f(): return start() or N"],
+    "underscores": ["__n = 7\ndef f(): return __n"],
+    "main_block": ["if __name__ == '__main__':\n    def f(): return 7"],
+    "restored_builtin": ["sum = 3", "del sum", "def f(): return sum([7])"],
+    "changed_set": ["S = set()\ndef fill(): S.add(7)\nfill()", "def f(): return max(S)"],
     "future": ["from __future__ import annotations", "def f() -> Unknown: return 7"],
 }
 #: The reason, and the cells.
