@@ -91,7 +91,7 @@ def test_two_students_work_apart_and_one_is_culled_after_a_live_view_and_finds_t
     first, second = (log_in(chromium, hub, student) for student in ("student1", "student2"))
     for page in (first, second):
         open_first_lesson(page)
-        expect(run(page, "lab.round_trips()")).to_contain_text("ap-south", timeout=WAIT_MS)
+        expect(run(page, "SCHEMA =")).to_contain_text("Hello!", timeout=WAIT_MS)
 
     assert second.request.get(f"{hub.address}/user/student1/api/contents").status in (403, 404)
     address = docker("exec", f"{hub.name}-student1", "hostname", "-i")
