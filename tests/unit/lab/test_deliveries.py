@@ -26,7 +26,9 @@ def figure(question, answer, arrived=None, fault=""):
     ids=["in order", "overtaken", "cause missing", "concurrent", "nothing arrived"],
 )
 def test_only_a_write_that_overtook_a_cause_is_a_fault(question, answer, finding):
-    assert f"Run: {finding}" in figure(question, answer).alt
+    plot = figure(question, answer)
+    assert f"Run: {finding}" in plot.alt
+    assert plot.heading == f"ap delivers {'a' if 'before' in finding else 'no'} write before its cause"
 
 
 @pytest.mark.parametrize(("arrived", "is_held"), [(500, True), (900.5, False)])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 
 import networkx as nx
 import pytest
@@ -40,6 +41,14 @@ def test_the_picture_of_the_regions_has_every_server_and_every_delay() -> None:
     texts = [text.get_text() for text in regions(topology, {}, zookeeper=True).axes[0].texts]
     assert [texts.count(server) for server in ("Postgres primary", "replica", "ZooKeeper server")] == [3, 6, 3]
     assert {f"{delay:.0f} ms" for delay in topology.delays_ms.values()} <= set(texts)
+
+
+def test_the_picture_of_two_regions_without_replicas_has_the_delay_of_each_direction() -> None:
+    two = tuple(replace(region, replicas=0) for region in load().regions[:2])
+    topology = replace(load(), regions=two, delays_ms={("us-east", "eu-west"): 10, ("eu-west", "us-east"): 90})
+    texts = [text.get_text() for text in regions(topology, {}, zookeeper=False).axes[0].texts]
+    assert "10 ms →\n← 90 ms" in texts
+    assert "replica" not in texts
 
 
 # Writes

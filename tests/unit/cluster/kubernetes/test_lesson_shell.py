@@ -21,16 +21,18 @@ subprocess.run([*terminal, "-i"], input=b"kubectl terminal", start_new_session=T
 """
 POSIX = "export KUBECONFIG=work PATH=/nowhere; alias kubectl=false"
 START_UP = {".bashrc": POSIX, ".zshenv": POSIX, ".config/fish/config.fish": "set -x KUBECONFIG work"}
+#: Like zsh and fish, which few machines have, this shell changes the environment even for a single command.
+OWN_SHELL = {"own-bash": '#!/bin/sh\nKUBECONFIG=work exec bash "$@"'}
 
 
-@pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
+@pytest.mark.parametrize("shell", ["bash", "own-bash", "zsh", "fish"])
 def test_cells_and_the_terminal_use_the_labs_kubectl_and_kubeconfig(shell, tmp_path):
-    program = shutil.which(shell) or pytest.skip(f"{shell} is not installed")
     kubectl = {"kind/lab/bin/kubectl": '#!/bin/bash\necho "$1 $KUBECONFIG" >> ~/calls'}
-    for name, text in (START_UP | kubectl).items():
+    for name, text in (START_UP | OWN_SHELL | kubectl).items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
+    program = shutil.which(shell) or shutil.which(tmp_path / shell) or pytest.skip(f"{shell} is not installed")
     env = dict.fromkeys(("HOME", "PGHC_CACHE", "PGHC_DIR"), tmp_path)
     env |= dict.fromkeys(("BASH_ENV", "ENV"), tmp_path / ".bashrc")
     env |= {"SHELL": program, "PATH": "/usr/bin:/bin", "PGHC_KIND": "lab", "KUBECONFIG": "work"}

@@ -3,8 +3,10 @@
 import logging
 from unittest.mock import Mock
 
+import pytest
 import zmq
 
+from pghc.core import NotCommitted, SetupError
 from pghc.errors import PghcError
 from pghc.lab._notebook.short_errors import shorten_errors
 
@@ -25,3 +27,15 @@ def test_a_short_error_keeps_its_notes():
     _, show = shell.set_custom_exc.call_args.args
     show(shell, PghcError, error, None)
     assert shell._showtraceback.call_args.args[-1] == [f"PghcError: {error}", "Also, the database was not dropped."]
+
+
+@pytest.mark.parametrize("kind", [NotCommitted, SetupError])
+def test_a_writers_error_is_shortened_only_if_the_writer_is_closed(kind):
+    shell = Mock()
+    shorten_errors(shell)
+    caught, show = shell.set_custom_exc.call_args.args
+    assert issubclass(kind, caught)
+    show(shell, kind, kind("us-east: a table is missing."), None)
+    shell.showtraceback.assert_called_once()
+    show(shell, kind, kind("us-east: the writer is closed."), None)
+    assert "exists only inside that block" in shell._showtraceback.call_args.args[-1][0]
