@@ -73,7 +73,7 @@ class Tellers(Stopwatch):
             self._jobs[name] = {"view": backend.view(name).to_dict(), "database": db.name, "batches": batches}
             self._environments[name] = python_environment()
         if released:
-            self._jobs[db.regions[0]]["batches"] = False
+            self._jobs[db.regions[0]]["batches"] = batches and (released / "pghc/core/batch_writer.py").exists()
             self._environments[db.regions[0]]["PYTHONPATH"] = str(released.absolute())
 
     def work(self, region: str) -> None:
@@ -119,7 +119,7 @@ class Tellers(Stopwatch):
 def trial(
     backend: Backend, seed: int, seconds: float = 25.0, *, batches: bool = False, released: Path | None = None
 ) -> Trial:
-    """One series of faults. With ``released``, the first region uses the `Writer` of the checkout in that folder."""
+    """One series of faults. With ``released``, the first region uses the writer of the checkout in that folder."""
     events = schedule(seed, backend.topology, seconds, ("now", "inside"), leave_out=(LOSE, PROMOTE))
     nemesis = Nemesis(Faults(backend), events)
     servers = [name for region in backend.topology.regions for name in region.databases]
@@ -178,7 +178,7 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=20)
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--batches", action="store_true", help="use BatchWriter in place of Writer")
-    parser.add_argument("--released", type=Path, help="a checkout of c38fe18, whose Writer the first region uses")
+    parser.add_argument("--released", type=Path, help="a checkout of a release, whose writer the first region uses")
     arguments = parser.parse_args()
     if arguments.released and not (arguments.released / "pghc/core/writer.py").is_file():
         parser.error(f"--released {arguments.released}: that folder has no pghc/core/writer.py")

@@ -35,6 +35,14 @@ class BatchWriter(Writer):
     """A `Writer` for many threads, which share one connection and take their numbers together.
 
     Make one for each process. `close` ends it, as does the end of a ``with``.
+
+    - ``sequencer``: gives out the numbers. All writers of a chain must use the same path.
+    - ``node_id``: the primary on which the transactions run.
+    - ``connect(node_id)``: opens a new connection to any primary. It must not depend on the caller.
+    - ``timeout``: seconds for a transaction, from joining the line to its commit.
+    - ``patience``: seconds after which a missing entry counts as abandoned, and for which a batch may run.
+    - ``idle_timeout``: seconds for which a transaction may pause between statements, while all regions wait.
+    - ``local``: the only tables that a block may write although they do not replicate. By default, any may.
     """
 
     _turns: Turns = field(init=False, repr=False, compare=False)
@@ -43,7 +51,7 @@ class BatchWriter(Writer):
         super().__post_init__()
         # When the last caller leaves the line, it gives up the numbers that are left
         shared = Arguments(
-            self.sequencer, self.node_id, self.connect, self._limits(), self.local, give_up=self._fill_own
+            self.sequencer, self.node_id, self.connect, self._limits(), self.local, self._stalls, give_up=self._fill_own
         )
         object.__setattr__(self, "_turns", Turns(shared))  # the class is frozen
 

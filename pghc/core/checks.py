@@ -63,6 +63,9 @@ class _Numbers(Protocol):
 
 
 def check_connection(db: object, node_id: str) -> None:
+    if isinstance(db, psycopg.AsyncConnection) or asyncio.iscoroutine(db):
+        what = f"connect({node_id!r}) is asynchronous"
+        raise SetupError(f"{what}. Nothing was committed. Use psycopg.connect, also with `await writer.run(function)`.")
     if not isinstance(db, psycopg.Connection) or db.info.transaction_status != TransactionStatus.IDLE:
         what = f"connect({node_id!r}) returned {db!r}"
         raise SetupError(f"{what}. Nothing was committed. Return a new psycopg connection, with no open transaction.")
@@ -99,7 +102,7 @@ def not_nested(path: str) -> Iterator[None]:
         raise SetupError("This thread is in an ordered transaction already. Use the connection of the outer block.")
     if _in_event_loop() and any(block[:2] == mark[:2] for block in _open_blocks.copy()):
         what = "Another task of this event loop is in an ordered transaction, and waiting for it would block the loop"
-        raise SetupError(f"{what}. Nothing was committed. Run each transaction with asyncio.to_thread.")
+        raise SetupError(f"{what}. Nothing was committed. Use `await writer.run(function)`.")
     _own_blocks.set(own | {mark})  # not reset, because the block may end in another context
     _open_blocks.add(mark)
     try:

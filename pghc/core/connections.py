@@ -21,19 +21,25 @@ Connection = psycopg.Connection[Any]
 Connect = Callable[[str], Connection]
 
 #: These end a long statement, a client that stops sending (since Postgres 17), and a client that stops reading.
-LIMITS = """select set_config(name, %s, false) from pg_settings
+#: A shorter limit that the user has set stays in force.
+LIMITS = """select set_config(name, least(nullif(setting::int, 0), %s::int)::text, false) from pg_settings
             where name in ('statement_timeout', 'transaction_timeout', 'tcp_user_timeout')"""
 
 #: The first statement of each new connection. The interval ends the statement of a dead client.
 _OPEN = f"""select ({OBSTACLE}), {HAS_ORIGIN},
-                   array({LIMITS}), set_config('client_connection_check_interval', %s, false)"""
+                   array({LIMITS}), set_config('client_connection_check_interval', %s, false),
+                   case current_setting('application_name')
+                       when '' then set_config('application_name', 'pghc writer', false) end"""
 
 #: The server's timeouts come this much after the deadline, so that the client's own timer is first.
 _SERVER_DELAY_SECONDS = 1.0
 
 
 def install(connection: Connection) -> None:
-    """Create the table ``chain`` and its trigger, unless they exist. Raises `SetupError` if they cannot be used."""
+    """Create the table ``chain`` and its trigger on the primary of ``connection``, unless they exist.
+
+    Raises `SetupError` if they cannot be used.
+    """
     with connection.transaction():
         missing = "select to_regclass('public.chain') is null and not pg_is_in_recovery()"
         if query(connection, missing).fetchone() == (True,):
@@ -105,12 +111,18 @@ def _set_up(db: Connection, node_id: str, deadline: float) -> None:
     seconds = max(deadline - time.monotonic(), 0) + _SERVER_DELAY_SECONDS
     milliseconds = str(round(1000 * seconds))
     try:
-        [(obstacle, has_origin, _, _)] = query(db, _OPEN, milliseconds, "500ms")
+        [(obstacle, has_origin, *_)] = query(db, _OPEN, milliseconds, "500ms")
     except psycopg.errors.InvalidParameterValue:  # a server on Windows cannot check its clients
-        [(obstacle, has_origin, _, _)] = query(db, _OPEN, milliseconds, "0")
+        [(obstacle, has_origin, *_)] = query(db, _OPEN, milliseconds, "0")
     _refuse_obstacle(obstacle, node_id)
     if has_origin:
         reset_origin(db, node_id)
+
+
+def _tighten(setting: str, seconds: str) -> str:
+    """SQL that sets a timeout to the expression ``seconds``, unless the user has set a shorter one."""
+    present = f"nullif(extract(epoch from current_setting('{setting}')::interval), 0)"
+    return f"set_config('{setting}', least({present}, {seconds}::numeric) || 's', false)"
 
 
 def _pool_to_return_to(db: object, *, was_given: bool) -> Any:

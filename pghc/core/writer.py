@@ -4,14 +4,18 @@ The ``guard`` holds the transaction's connection, ``guard.db``. It also keeps th
 errors. You need not read it to follow the rules.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import KW_ONLY, dataclass
+from functools import cached_property
 
 import psycopg
 
+from ._awaiting import Result, in_own_thread
 from ._guards.arguments import Limits, check_arguments
 from ._guards.guard import TransactionGuard, guarded
+from ._guards.outcome import CommitProgress
+from ._guards.stalls import Stalls
 from .chain import Row, following
 from .connections import Connect, Connection, insert, last_entry
 from .sequencer import Sequencer
@@ -26,18 +30,24 @@ MARGIN_SECONDS = 0.25
 class Writer:
     """Runs transactions on the primary ``node_id``, in one order with those of all other writers.
 
-    ``connect(node_id)`` opens a new connection to any primary, and should set a ``connect_timeout``. Each transaction
-    has its own connection, so threads can share a writer.
+    Each transaction has its own connection, so threads can share a writer.
+
+    - ``sequencer``: gives out the numbers. All writers of a chain must use the same path.
+    - ``connect(node_id)``: opens a new connection to any primary. It should set a ``connect_timeout``.
+    - ``timeout``: seconds for a transaction, from its first wait to its commit.
+    - ``patience``: seconds without a new entry, after which the next number counts as abandoned.
+    - ``idle_timeout``: seconds for which a transaction may pause between statements, while all regions wait.
+    - ``local``: the only tables that a block may write although they do not replicate. By default, any may.
     """
 
     sequencer: Sequencer
     node_id: str
     connect: Connect
     _: KW_ONLY
-    timeout: float = 30.0  # seconds for a transaction, from its first wait to its commit
-    patience: float = 1.0  # seconds without a new entry, after which the next number counts as abandoned
-    idle_timeout: float = 5.0  # seconds for which a transaction may pause between statements, while all regions wait
-    local: Collection[str] | None = None  # the only tables that a block may write although they do not replicate
+    timeout: float = 30.0
+    patience: float = 1.0
+    idle_timeout: float = 5.0
+    local: Collection[str] | None = None
 
     def __post_init__(self) -> None:
         check_arguments(self.node_id, (self.timeout, self.patience, self.idle_timeout), self.local)
@@ -47,14 +57,22 @@ class Writer:
         """A transaction that sees all earlier ones of all regions. It commits at the end of the block.
 
         An exception of the block rolls it back and is raised as it is. `NotCommitted` and `MaybeCommitted` report
-        faults, and `SetupError` reports a wrong set-up. An ORM passes its ``connection``, which the writer closes.
+        faults, and `SetupError` reports a wrong set-up. The writer uses and closes a given ``connection``.
         """
         limits = self._limits()
-        with guarded(self.sequencer, self.node_id, self.connect, limits, local=self.local, given=connection) as guard:
+        outcome = CommitProgress(self.node_id, self._stalls)
+        with guarded(self.sequencer, outcome, self.connect, limits, local=self.local, given=connection) as guard:
             number = self._take(guard)
             previous = self._wait(guard, number)
             with self._write(guard, following(previous, self.node_id)):
                 yield guard.db
+
+    async def run(self, function: Callable[[Connection], Result]) -> Result:
+        """For asyncio: call the plain ``function(connection)`` in a `transaction`, and return its result.
+
+        A caller that is cancelled before the function returns never commits. After that, it may have committed.
+        """
+        return await in_own_thread(self.node_id, self.transaction(), function)
 
     def _take(self, guard: TransactionGuard) -> int:
         """Rule 1: take the next number from ZooKeeper."""
@@ -99,7 +117,13 @@ class Writer:
             return
         entry = following(last, owner.node_id)
         with guard.owner_may_be_down(entry), guard.connect_to_owner(entry) as owners_primary:
-            insert(owners_primary, entry, *guard.dead_after(entry))  # with those of other dead writers, for speed
+            more = guard.dead_after(entry)  # the entries of other dead writers, for speed
+            if insert(owners_primary, entry, *more):
+                guard.note_filled(entry, *more)
+
+    @cached_property
+    def _stalls(self) -> Stalls:
+        return Stalls(self.node_id, self.patience)
 
     def _limits(self) -> Limits:
         return Limits(self.timeout, self.patience, self.idle_timeout, MARGIN_SECONDS)

@@ -14,6 +14,7 @@ Inserts, updates and deletes replicate from each primary to all others. Nothing 
 
 from __future__ import annotations
 
+import logging
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -67,6 +68,10 @@ class _Differences(list[Difference]):
 
     def __repr__(self) -> str:
         return super().__repr__() + (f"\nAlso different: {'; '.join(self.unseen)}." if self.unseen else "")
+
+
+# Lessons stall their writers on purpose. The records still reach a handler that the reader has set up
+logging.getLogger("pghc.core.stalls").addHandler(logging.NullHandler())
 
 
 class Database:

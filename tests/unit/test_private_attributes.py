@@ -44,7 +44,7 @@ def test_a_client_of_kazoo_has_the_attribute(name):
     attrgetter(name)(KazooClient())  # it is never started
 
 
-@pytest.mark.parametrize("name", ["_prepared._counts", "_prepared._names"])
+@pytest.mark.parametrize("name", ["_adapters", "_prepared._counts", "_prepared._names"])
 def test_a_connection_of_psycopg_has_the_attribute(name):
     unconnected = psycopg.pq.PGconn.connect_start(b"not a connection string")
     attrgetter(name)(psycopg.Connection(unconnected))

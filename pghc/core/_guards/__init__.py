@@ -7,6 +7,7 @@
 ``primaries``     whether a connection leads to the right primary, and whether its subscriptions run
 ``tables``        whether a block has written rows that would not replicate
 ``owners``        which earlier writers are dead, so that rule 4 fills their numbers quickly
+``stalls``        tells the log and the errors what the writer waits for
 ``paths``         what the sequencer keeps at its path in ZooKeeper
 ``requests``      requests to ZooKeeper that keep their timeout
 ================  ======================================================================================

@@ -122,6 +122,11 @@ class BatchGuard(TransactionGuard):
             time.sleep(min(entries_between * LEAST_ENTRY_SECONDS, LONGEST_SLEEP_SECONDS))
         return super().waits_in_vain(last, patience)
 
+    def _note_block(self, number: int) -> None:
+        super()._note_block(number)
+        cause = f"its owner is {self._node_id}, and this writer is still running its transaction"
+        self._stalls.wait(self, f"entry {number}", cause, matters=lambda: len(self.line) > 1)
+
     def _prepare_commit(self) -> None:
         """Check that the written tables replicate, and make the commit durable.
 

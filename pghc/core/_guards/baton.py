@@ -16,6 +16,7 @@ from .line import WaitingLine
 from .outcome import CommitProgress
 from .primaries import Primaries
 from .session import WriterSession
+from .stalls import Stalls, log
 from .timers import Watchdog
 
 
@@ -27,6 +28,7 @@ class Arguments(NamedTuple):
     connect: Connect
     limits: Limits
     local: Collection[str] | None
+    stalls: Stalls
     give_up: Callable[[Connection, range], object]
 
 
@@ -48,9 +50,10 @@ class Baton:
         def leave_for_a_stuck_block() -> None:
             """Pass the turn on when the watchdog fires, but only if the transaction already has its number."""
             if outcome.number is not None:  # the user's code may never return, and does not use the batch
+                stalls.end_wait(guard)
                 leave()
 
-        sequencer, node_id, connect, limits, local, _ = self._writer
+        sequencer, node_id, connect, limits, local, stalls, _ = self._writer
         if self._session:
             self._reset_session(deadline, limits.silence)
             if time.monotonic() >= deadline:  # a new connection would add its connect_timeout
@@ -77,7 +80,7 @@ class Baton:
         """Give up the unused numbers and their locks. If that fails, the other writers fill them as a dead one's."""
         try:
             if self.batch.is_running() or (self.batch.unused and self._session):
-                outcome = CommitProgress(self._writer.node_id)
+                outcome = CommitProgress(self._writer.node_id, self._writer.stalls)
                 with suppress(OrderError, OSError, psycopg.Error), self.turn(deadline, outcome, lambda: None) as guard:
                     self._writer.give_up(guard.db, self.batch.numbers)
         finally:
@@ -104,5 +107,7 @@ class Baton:
         """Keep the session for the next turn if it is safe to reuse, otherwise close it."""
         if session.is_reusable and session.is_idle() and not self.is_abandoned:
             self._session = session
-        else:
-            session.close()
+            return
+        if not session.is_idle():
+            log.warning("%s has lost its connection, and will replace it with a new one.", self._writer.node_id)
+        session.close()

@@ -2,9 +2,10 @@
 
 import time
 from collections.abc import Callable, Collection, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import closing, contextmanager
 
 import psycopg
+from psycopg.adapt import AdaptersMap
 
 from ..chain import Row
 from ..checks import _Numbers, check_sequencer, not_nested, still_open
@@ -12,15 +13,16 @@ from ..connections import Connect, Connection, connected, last_entry, query
 from ..errors import NotCommitted
 from .arguments import DEAD_SHARE_OF_PATIENCE, Limits
 from .outcome import CommitProgress
-from .owners import Owners, announce, claim
+from .owners import Owners, announce, claim, not_replicated
 from .primaries import Primaries
+from .stalls import log
 from .tables import Tables
 
 
 @contextmanager
 def guarded(
     sequencer: _Numbers,
-    node_id: str,
+    outcome: CommitProgress,
     connect: Connect,
     limits: Limits,
     *,
@@ -29,7 +31,7 @@ def guarded(
 ) -> Iterator["TransactionGuard"]:
     """The guard of one transaction, on the ``given`` connection or on a new one."""
     deadline = time.monotonic() + limits.timeout
-    outcome = CommitProgress(node_id)
+    node_id = outcome.node_id
     with (
         outcome.reported(),
         not_nested(sequencer.path),
@@ -57,7 +59,7 @@ class TransactionGuard:
         self._limits = limits
         self._outcome = outcome
         self._owners = Owners(self._sequencer, primaries.open, self._deadline)
-        self._hints: dict[int, str] = {}  # why each entry may be missing, for the message of a timeout
+        self._stalls = outcome.stalls
         self._listening = False
         self._taken_before = 0
         self._tables = Tables(primaries, local)
@@ -65,11 +67,14 @@ class TransactionGuard:
     def check(self) -> None:
         """Do all that can fail before a number is taken, because every later transaction will wait for that number."""
         self._start = self._primaries.begin(self._limits.idle_timeout)
+        self._waits_for_zookeeper()
         check_sequencer(self._sequencer, self._node_id, self._start.last.zk_id, self.seconds_left())
         others = self._primaries.check_own(self._start)
+        self._stalls.end_wait(self)
         self._tables.prepare(self._start.added_tables, others)
 
     def close(self) -> None:
+        self._stalls.end_wait(self)
         self._owners.close()
 
     def seconds_left(self) -> float:
@@ -79,13 +84,19 @@ class TransactionGuard:
 
     def before_taking(self, fill: Callable[["TransactionGuard", Row], None]) -> None:
         """Catch up with the numbers that others have taken, and show that this writer is about to own one."""
+        self._waits_for_zookeeper()
         self._taken_before = self._sequencer.last(self.seconds_left())
         self._catch_up(fill)
         announce(self.db, self._taken_before)
+        self._waits_for_zookeeper()
 
     def after_taking(self, *numbers: int) -> None:
         """Show the other writers that the owner of ``numbers`` is alive."""
+        self._stalls.end_wait(self)
         claim(self.db, self._taken_before, *numbers)
+
+    def _waits_for_zookeeper(self) -> None:
+        self._stalls.wait(self, "ZooKeeper", "it has not answered. Check that the client reaches a quorum")
 
     def _catch_up(self, fill: Callable[["TransactionGuard", Row], None]) -> None:
         """Wait while this primary lags. So a retry during an outage does not abandon one more number, either."""
@@ -104,6 +115,7 @@ class TransactionGuard:
 
     def waits_in_vain(self, last: Row, patience: float | None = None) -> bool:
         """Wait for the entry after ``last``. True if the patience has run out, and False if it may have arrived."""
+        self._waits_for_entry(last.zk_id + 1, "ZooKeeper has not named its owner yet")
         if not self._listening:  # a writer that never waits does not pay for this
             query(self.db, "listen chain")
             self._listening = True
@@ -117,14 +129,22 @@ class TransactionGuard:
         self._check_time(last.zk_id + 1)
         return True
 
+    def _waits_for_entry(self, number: int, so_far: str) -> None:
+        self._stalls.wait(self, f"entry {number}", so_far)
+
     @contextmanager
     def block(self, entry: Row) -> Iterator[None]:
         """Surrounds the user's statements, and then checks that they may commit."""
         self._owners.close()
         self._outcome.number = entry.zk_id
-        with self.db.transaction(), still_open(self.db, self._node_id):  # a savepoint: psycopg.Rollback keeps the entry
+        self._note_block(entry.zk_id)
+        # This is a savepoint, so psycopg.Rollback keeps the entry
+        with self.db.transaction(), still_open(self.db, self._node_id), _own_adapters(self.db):
             yield
         self._prepare_commit()
+
+    def _note_block(self, number: int) -> None:
+        self._stalls.continues(self, number)
 
     def _prepare_commit(self) -> None:
         """Check that the written rows will replicate, and make the commit wait for the disk."""
@@ -138,8 +158,20 @@ class TransactionGuard:
 
     # Rule 4
 
-    def connect_to_owner(self, entry: Row) -> AbstractContextManager[Connection]:
-        return self._owners.primary(entry)
+    @contextmanager
+    def connect_to_owner(self, entry: Row) -> Iterator[Connection]:
+        """A connection to the owner's primary. The cause is recorded first, because an insert there may block."""
+        self._waits_for_entry(entry.zk_id, f"its owner is {entry.node_id}, and the cause is not known yet")
+        with self._owners.primary(entry) as there:
+            if self._owners.cause:
+                self._stalls.found_cause(self, self._owners.cause)
+            yield there
+
+    def note_filled(self, entry: Row, *more: Row) -> None:
+        numbers = f"the numbers {entry.zk_id} to {more[-1].zk_id}" if more else f"number {entry.zk_id}"
+        log.warning("%s has filled %s, which %s had left empty.", self._node_id, numbers, entry.node_id)
+        if self._owners.cause:
+            self._stalls.found_cause(self, not_replicated(entry.node_id))
 
     def dead_after(self, entry: Row) -> list[Row]:
         """The entries that can be filled together with ``entry``, because their writers have died, too."""
@@ -148,23 +180,34 @@ class TransactionGuard:
     @contextmanager
     def owner_may_be_down(self, entry: Row) -> Iterator[None]:
         """Tolerate a failed fill of ``entry`` until the deadline, because the owner's primary may return by then."""
-        hint = f"check_setup() tells whether {entry.node_id} replicates to and from {self._node_id}"
         try:
             yield
+        except (psycopg.errors.QueryCanceled, psycopg.errors.LockNotAvailable):
+            pass  # a timeout that connect() has set, so the owner has answered
         except psycopg.OperationalError as error:
             if self.seconds_left():  # otherwise this writer has cut the connection itself
-                hint = f"its owner {entry.node_id} is not available: {error}"
-        self._hints[entry.zk_id] = hint
+                self._stalls.found_cause(self, f"its owner {entry.node_id} is not available ({error})")
         self._check_time(entry.zk_id)
 
     def note_no_owner(self, number: int) -> None:
-        """Record for the timeout's message that ZooKeeper lacks this number. Raise if the time is up."""
-        path = self._sequencer.path
-        self._hints[number] = f"{path} lacks this number: it was deleted, or another node there has used it up"
+        """Record that ZooKeeper lacks this number. Raise if the time is up."""
+        cause = f"{self._sequencer.path} lacks this number: it was deleted, or another node there has used it up"
+        self._waits_for_entry(number, cause)
+        self._stalls.found_cause(self, cause)
         self._check_time(number)
 
     def _check_time(self, missing: int) -> None:
         """Raise `TimeoutError` if no time is left to wait for the entry ``missing``."""
         if self.seconds_left() <= self._limits.margin:
-            hint = self._hints.get(missing, "other transactions took too long")
-            raise TimeoutError(f"entry {missing} did not arrive in time ({hint})")
+            raise TimeoutError(f"entry {missing} did not arrive in time")
+
+
+@contextmanager
+def _own_adapters(db: Connection) -> Iterator[None]:
+    """Undo the adapters that a block registers. psycopg has no public way to do that."""
+    kept = db.adapters
+    db._adapters = AdaptersMap(kept)
+    try:
+        yield
+    finally:
+        db._adapters = kept

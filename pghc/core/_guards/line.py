@@ -1,15 +1,18 @@
 """The line in which the callers of a `BatchWriter` wait for their turn.
 
 Usually, the caller who came first is next. Under overload, that would give each turn to a caller whose time is nearly
-over, and no transaction would finish. So a caller who has waited for half its timeout lets later ones pass.
+over, and no transaction would finish. So a caller who has too little time left for a turn lets later ones pass.
 """
 
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
+from statistics import median
 
-#: A caller is late once it has waited for this share of its timeout.
-LATE_SHARE_OF_TIMEOUT = 1 / 2
+#: A caller needs a reserve, and the time of several usual turns. Half its timeout always counts as enough.
+RESERVE_SECONDS = 1.0
+RESERVE_TURNS = 3
 #: A caller loses its turn this long after its timeout. The waiting ones look for that at this interval.
 OVERDUE_SECONDS = 1.0
 
@@ -36,6 +39,11 @@ class WaitingLine:
         self._next_turn_is_long = next_turn_is_long
         self._on_overdue = on_overdue
         self._places: list[Place] = []  # also the holder
+        # The seconds of the last three turns of each kind. Their median ignores one stall
+        self._long_turns = deque([0.0] * 3, maxlen=3)
+        self._short_turns = deque([0.0] * 3, maxlen=3)
+        self._similar_turns = self._long_turns  # those of the holder's kind
+        self._turn_began = 0.0
         self._changed = threading.Condition(self.lock)
 
     def __len__(self) -> int:
@@ -71,6 +79,7 @@ class WaitingLine:
     def _remove(self, place: Place) -> None:
         if self.holder is place:
             self.holder = None
+            self._similar_turns.append(time.monotonic() - self._turn_began)
         self._places.remove(place)
         self._changed.notify_all()
 
@@ -82,17 +91,17 @@ class WaitingLine:
         if self.holder and time.monotonic() > self.holder.came + self._timeout + OVERDUE_SECONDS:
             self._on_overdue()
             self._remove(self.holder)
-        if self._places:
-            self.holder = self.holder or self._choose_next()
+        if self._places and not self.holder:
+            self._similar_turns = self._long_turns if self._next_turn_is_long() else self._short_turns
+            self._turn_began = time.monotonic()
+            self.holder = self._choose_next()
+        if self.holder:
             self.holder.turn.set()
 
     def _choose_next(self) -> Place:
-        """The oldest caller that is not late. The newest if all are late, or if any is late before a long turn."""
-        oldest, newest = self._places[0], self._places[-1]
-        late_before = time.monotonic() - self._timeout * LATE_SHARE_OF_TIMEOUT
-        if oldest.came < late_before and self._next_turn_is_long():
-            return newest  # all depend on it, and it has the most time
+        """The oldest caller with enough time left, or else the newest."""
+        needed = min(RESERVE_SECONDS + RESERVE_TURNS * median(self._similar_turns), self._timeout / 2)
         for place in self._places:
-            if place.came >= late_before:
+            if place.came + self._timeout - time.monotonic() >= needed:
                 return place
-        return newest
+        return self._places[-1]

@@ -9,6 +9,7 @@ import psycopg
 from ..checks import _FLUSH_AT_COMMIT
 from ..connections import Connection, query
 from ..errors import MaybeCommitted, NotCommitted, OrderError
+from .stalls import Stalls
 
 MAYBE = "It may have committed. Retry only if it is idempotent."
 
@@ -18,6 +19,7 @@ class CommitProgress:
     """How far a transaction has come, which decides what an exception means."""
 
     node_id: str
+    stalls: Stalls
     number: int | None = None  # set when the user's block begins
     committing: bool = False
 
@@ -36,7 +38,7 @@ class CommitProgress:
             yield
         except Exception as error:
             if self.number is None and isinstance(error, TimeoutError | psycopg.OperationalError):
-                raise NotCommitted(f"{self.node_id}: {error}. Nothing was committed. Retry later.") from error
+                raise self._never_began(error) from error
             if self.committing and not isinstance(error, OrderError | psycopg.Error):
                 raise MaybeCommitted(f"{self.node_id}: {error!r} interrupted the commit. {MAYBE}") from error
             raise
@@ -50,11 +52,14 @@ class CommitProgress:
             if not db.closed or not _is_from_psycopg(error):
                 raise  # the server has rolled back, or the exception is the user's own
             if self.number is None:
-                raise NotCommitted(f"{self.node_id}: {error}. Nothing was committed. Retry later.") from error
+                raise self._never_began(error) from error
             what = f"{self.node_id}: the connection ended or timed out in transaction {self.number} ({error})"
             if self.committing:
                 raise MaybeCommitted(f"{what}. {MAYBE}") from error
             raise NotCommitted(f"{what}. Nothing was committed. Retry.") from error
+
+    def _never_began(self, error: BaseException) -> NotCommitted:
+        return NotCommitted(f"{self.node_id}: {error}. {self.stalls.explanation()}Nothing was committed. Retry later.")
 
 
 def _is_from_psycopg(error: BaseException) -> bool:

@@ -21,9 +21,11 @@ ASKS = OWNS + 1
 #: The most entries that one statement fills.
 BATCH_ENTRIES = 100
 
+#: The locks, and a row without a first key that has the last entry.
 LOCKS = """select classid::bigint, objid::bigint from pg_locks
            where locktype = 'advisory' and objsubid = 2 and classid::bigint in (%s, %s)
-           and database = (select oid from pg_database where datname = current_database())"""
+           and database = (select oid from pg_database where datname = current_database())
+           union all select null, coalesce(max(zk_id), 0) from public.chain"""
 
 
 def announce(db: Connection, taken: int) -> None:
@@ -46,15 +48,29 @@ def statement_to_own(numbers: range, *, release_others: bool) -> str:
     return f"{release}; {lock}" if release_others else lock
 
 
+def not_replicated(owner: str) -> str:
+    return f"it is committed at its owner {owner}, but has not arrived. Check the subscription to {owner}"
+
+
 class _LiveOwners(NamedTuple):
     """The numbers that live sessions of one primary own. Any other number to ``up_to`` has no session there."""
 
     up_to: int
     alive: set[int]
     connection: Connection
+    last_entry: int
 
     def is_dead(self, number: int) -> bool:
         return number <= self.up_to and number not in self.alive
+
+    def why_missing(self, number: int, owner: str) -> str:
+        if self.last_entry >= number:
+            return not_replicated(owner)
+        if self.last_entry < number - 1:
+            return f"its owner {owner} still lacks entry {self.last_entry + 1}. Check the subscriptions of {owner}"
+        if self.is_dead(number):
+            return f"no session at its owner {owner} holds this number, so its writer has died or given up"
+        return f"a writer is still connected to its owner {owner}, and has not committed it"
 
 
 class Owners:
@@ -63,6 +79,7 @@ class Owners:
     def __init__(
         self, sequencer: _Numbers, open_primary: Callable[[str], AbstractContextManager[Connection]], deadline: float
     ) -> None:
+        self.cause = ""  # why the entry is missing, if the last call of `primary` has asked its owner
         self._sequencer = sequencer
         self._open_primary = open_primary
         self._deadline = deadline
@@ -90,12 +107,14 @@ class Owners:
     @contextmanager
     def primary(self, entry: Row) -> Iterator[Connection]:
         """A connection to the owner of ``entry``. It stays open if the entry's writer is dead, as more may be."""
+        self.cause = ""
         with ExitStack() as stack:
             kept = self._surveys.get(entry.node_id)
             there = kept.connection if kept else stack.enter_context(self._open_primary(entry.node_id))
             try:
                 if not (kept and kept.is_dead(entry.zk_id)):
                     survey = self._read_live_owners(there)
+                    self.cause = survey.why_missing(entry.zk_id, entry.node_id)
                     if survey.is_dead(entry.zk_id):
                         self._surveys[entry.node_id] = survey
                         self._connections.push(stack.pop_all())
@@ -106,10 +125,12 @@ class Owners:
 
     def _read_live_owners(self, there: Connection) -> _LiveOwners:
         taken = self._sequencer.last(self._deadline - time.monotonic())  # first: a writer locks before it asks
-        up_to, alive = taken, set()
+        up_to, alive, last_entry = taken, set(), 0
         for kind, number in query(there, LOCKS, OWNS, ASKS).fetchall():
             if kind == OWNS:
                 alive.add(number)
-            else:
+            elif kind == ASKS:
                 up_to = min(up_to, number)
-        return _LiveOwners(up_to, alive, there)
+            else:
+                last_entry = number
+        return _LiveOwners(up_to, alive, there, last_entry)

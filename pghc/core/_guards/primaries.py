@@ -10,7 +10,7 @@ from kazoo.client import KazooClient
 
 from ..chain import START, Row
 from ..checks import _Numbers
-from ..connections import Connect, Connection, connected, name_of, query
+from ..connections import Connect, Connection, _tighten, connected, name_of, query
 from ..errors import SetupError
 from .paths import Ids, known_ids
 
@@ -20,7 +20,7 @@ ID = "select substring(obj_description('public.chain'::regclass, 'pg_class') fro
 BEGIN = f"""
 select
     -- The server must end the transaction of a paused or dead client, because its entry would block rule 4.
-    set_config('idle_in_transaction_session_timeout', %s, false),
+    {_tighten("idle_in_transaction_session_timeout", "%s")},
     -- Until a flush, the counters that tables.py reads include the earlier transactions of this connection.
     pg_stat_force_next_flush(),
     last.zk_id, last.node_id, last.hash,
@@ -72,7 +72,7 @@ class Primaries:
 
     def begin(self, idle_timeout: float) -> PrimaryAtStart:
         """Prepare the writer's session, and read the state of its primary. Opens no transaction."""
-        [row] = query(self.db, BEGIN, f"{idle_timeout:f}s")
+        [row] = query(self.db, BEGIN, f"{idle_timeout:f}")
         _, _, zk_id, node_id, last_hash, found_id, isolation, receiving, added_oids, added_names = row
         last = START if zk_id is None else Row(zk_id, node_id, last_hash)
         return PrimaryAtStart(last, found_id, isolation, receiving, set(zip(added_oids, added_names, strict=True)))

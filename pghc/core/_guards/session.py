@@ -12,7 +12,7 @@ from psycopg.pq import PGconn, TransactionStatus
 from psycopg.rows import tuple_row
 
 from ..checks import _hang_up
-from ..connections import Connect, Connection, _open_connection, query
+from ..connections import Connect, Connection, _open_connection, _tighten, query
 from . import settings
 from .owners import statement_to_own
 
@@ -142,4 +142,4 @@ class WriterSession:
 
 def _idle_timeout_sql(seconds: float | None) -> str:
     """SQL that makes the server end the session after ``seconds`` without a statement. Empty for no limit."""
-    return f"set idle_session_timeout = '{seconds:f}s'" if seconds else ""
+    return "select " + _tighten("idle_session_timeout", f"{seconds:f}") if seconds else ""

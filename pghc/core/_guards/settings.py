@@ -15,13 +15,9 @@ from ..connections import Connection, query
 
 #: In the order in which they can be set again. The role comes last, because it may lack the right to set the others.
 SETTINGS = r"""
-with code (text) as (
-    select prosrc from pg_proc where oid >= 16384  -- lower ones are Postgres' own
-    union all select pg_get_function_sqlbody(oid) from pg_proc where oid >= 16384 and prosqlbody is not null
-    union all select concat(pg_get_expr(polqual, polrelid), pg_get_expr(polwithcheck, polrelid)) from pg_policy
-    union all select pg_get_expr(adbin, adrelid) from pg_attrdef where adbin::text like '%%:consttype 25 %%'),
-custom (name) as (
-    select (regexp_matches(text, 'current_setting\s*\(\s*''([\w$]+\.[\w$.]+)''', 'gi'))[1] from code
+with custom (name) as (
+    select (regexp_matches(prosrc, 'current_setting\s*\(\s*''([\w$]+\.[\w$.]+)''', 'gi'))[1]
+    from pg_proc where oid >= 16384  -- lower ones are Postgres' own
     union select unnest(%s::text[])),
 names (name, step) as (
     select name, 1 from pg_settings where source = 'session'
@@ -31,19 +27,41 @@ names (name, step) as (
     union select 'role', 3 where current_setting('role') <> 'none')
 select name, current_setting(name) from names order by step"""
 
+#: The stored expressions that call current_setting(). pg_get_expr() would give their SQL, but it locks their tables.
+EXPRESSIONS = """
+select tree from (
+    select prosqlbody::text from pg_proc where oid >= 16384
+    union all select concat(polqual, polwithcheck) from pg_policy
+    union all select adbin::text from pg_attrdef) stored (tree)
+where tree ~ format(':funcid (%s|%s) ', 'current_setting(text)'::regprocedure::oid,
+                                        'current_setting(text, boolean)'::regprocedure::oid)"""
+#: Such an expression lists the bytes of each constant. The first four of a string hold its length.
+CONSTANT = re.compile(r":constvalue \d+ \[(?: -?\d+){4}([-\d ]+)\]")
+CUSTOM_NAME = re.compile(r"[\w$]+\.[\w$.]+")
+
+
+def _names_in_expressions(db: Connection) -> set[str]:
+    names = set()
+    for (tree,) in query(db, EXPRESSIONS, prepare=False):
+        for numbers in CONSTANT.findall(tree):
+            constant = bytes(int(number) % 256 for number in numbers.split()).decode(db.info.encoding, "replace")
+            if CUSTOM_NAME.fullmatch(constant):
+                names.add(constant)
+    return names
+
 
 def names_in_earlier_statements(db: Connection) -> set[str]:
     """Each name with a dot in the statements that ``connect`` has run."""
     names = set()
     with suppress(AttributeError):
         for statement, _ in [*db._prepared._counts, *db._prepared._names]:
-            names.update(re.findall(r"[\w$]+\.[\w$.]+", statement.decode(db.info.encoding).replace('"', "")))
+            names.update(CUSTOM_NAME.findall(statement.decode(db.info.encoding).replace('"', "")))
     return names
 
 
 def statements_to_restore(db: Connection, custom_names: Collection[str]) -> str:
     """SQL that gives the session the settings and the role that it has now."""
     calls = []
-    for name, value in query(db, SETTINGS, list(custom_names), prepare=False):
+    for name, value in query(db, SETTINGS, [*custom_names, *_names_in_expressions(db)], prepare=False):
         calls.append(sql.SQL("pg_catalog.set_config({}, {}, false)").format(name, value).as_string(db))
     return f"reset session authorization; set role none; reset all; select {', '.join(calls)}"

@@ -32,7 +32,7 @@ class Turns:
         self._refuse_misuse()
         place = Place()
         deadline = place.came + self._limits.timeout
-        outcome = CommitProgress(self._writer.node_id)
+        outcome = CommitProgress(self._writer.node_id, self._writer.stalls)
         with outcome.reported(), not_nested(self._writer.sequencer.path):
             try:
                 self._line.join(place)
@@ -67,7 +67,8 @@ class Turns:
 
     def _why_no_turn(self) -> str:
         why = f"this transaction did not get its turn in time, among {len(self._line)} in this writer's line"
-        if awaited := self._baton.batch.awaited:
+        awaited = self._baton.batch.awaited
+        if awaited and not self._writer.stalls.explanation():
             return f"{why}. The line waits for entry {awaited}"
         return why
 

@@ -197,7 +197,7 @@ def test_a_second_task_of_one_event_loop_is_refused_and_threads_work(db, writer_
         await asyncio.gather(asyncio.to_thread(sell), asyncio.to_thread(sell))
         return second
 
-    assert "asyncio.to_thread" in str(asyncio.run(main()))
+    assert "await writer.run" in str(asyncio.run(main()))
     assert homes(db, home) == [home] * 2
 
 

@@ -18,17 +18,28 @@ def line_of(*waited, next_turn_is_long=False):
 @pytest.mark.parametrize(
     ("waited", "next_turn_is_long", "chosen"),
     [
-        ((30, 20, 10), False, 30),
         ((30, 20, 10), True, 30),
-        ((90, 20, 10), False, 20),
-        ((90, 20, 10), True, 10),
-        ((90, 80, 70), False, 70),
+        ((90, 20, 10), False, 90),
+        ((90, 20, 10), True, 20),
+        ((99.5, 90, 10), False, 90),
+        ((90, 80, 75), True, 75),
     ],
 )
-def test_the_first_is_next_unless_half_its_time_is_over(waited, next_turn_is_long, chosen):
+def test_the_first_is_next_unless_its_time_is_too_short_for_such_a_turn(waited, next_turn_is_long, chosen):
     line, (running, *waiting) = line_of(95, *waited, next_turn_is_long=next_turn_is_long)
+    line._long_turns.extend([10, 10])
+    line._turn_began -= 90  # one stall says nothing about the next turn
     line.leave(running)
     assert [seconds for seconds, place in zip(waited, waiting, strict=True) if place.turn.is_set()] == [chosen]
+
+
+def test_the_line_learns_how_long_its_turns_take():
+    line, (first, second, _, fourth) = line_of(90, 90, 90, 10)
+    for place in (first, second):
+        assert line.holder is place
+        line._turn_began -= 40
+        line.leave(place)
+    assert line.holder is fourth
 
 
 def test_leaving_without_the_turn_or_a_second_time_gives_nobody_a_turn():

@@ -2,7 +2,7 @@
 
 import json
 import time
-from contextlib import nullcontext
+from contextlib import closing, nullcontext
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -11,10 +11,12 @@ import pytest
 from kazoo import exceptions as zk
 from kazoo.client import KazooClient
 
-from pghc.core import Row, SetupError, Writer
+from pghc.core import NotCommitted, Row, SetupError, Writer
 from pghc.core._guards import guard, paths, primaries, requests, tables
 from pghc.core._guards.arguments import Limits
+from pghc.core._guards.outcome import CommitProgress
 from pghc.core._guards.owners import OWNS, Owners
+from pghc.core._guards.stalls import Stalls
 from pghc.core.chain import START
 from pghc.core.checks import check_sequencer
 from pghc.core.sequencer import Owner
@@ -112,8 +114,9 @@ def test_the_time_out_of_a_writer_names_a_number_that_was_forgotten_too_early(mo
     sequencer = Mock(path="/order", last=lambda _: 1, owner=lambda *_: None)
     monkeypatch.setattr(guard, "Tables", Mock())
     servers = Mock(sequencer=sequencer, deadline=time.monotonic(), begin=lambda _: Mock(last=START))
-    expired = guard.TransactionGuard(servers, Limits(60, 1, 5, 0), None, Mock())
-    with pytest.raises(TimeoutError, match=r"entry 1 .*/order lacks this number"):
+    outcome = CommitProgress(US, Stalls(US, 1))
+    expired = guard.TransactionGuard(servers, Limits(60, 1, 5, 0), None, outcome)
+    with pytest.raises(NotCommitted, match=r"entry 1 .*/order lacks this number"), outcome.reported(), closing(expired):
         Writer(sequencer, US, Mock())._fill(expired, START)
 
 

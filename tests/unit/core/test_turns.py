@@ -14,6 +14,7 @@ from pghc.core._guards.arguments import Limits
 from pghc.core._guards.batch import Batch, BatchGuard
 from pghc.core._guards.baton import Arguments
 from pghc.core._guards.line import Place
+from pghc.core._guards.stalls import Stalls
 from pghc.core._guards.turns import Turns
 from pghc.core.chain import START
 
@@ -38,7 +39,7 @@ def session(open_session):
 
 
 def new_turns(timeout=60, give_up=None):
-    return Turns(Arguments(Mock(), US, Mock(), Limits(timeout, 1, 5, 0.25), [], give_up or Mock()))
+    return Turns(Arguments(Mock(), US, Mock(), Limits(timeout, 1, 5, 0.25), [], Stalls(US, 1), give_up or Mock()))
 
 
 def take_a_turn(turns):

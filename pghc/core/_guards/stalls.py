@@ -1,0 +1,104 @@
+"""Tells the log, and each caller who times out, what a writer is waiting for.
+
+A waiting thread is blocked in a call, so it only notes what it waits for. Another thread logs a wait that lasts too
+long. All callers of a writer share one `Stalls`, so a stall gives one record, however many of them wait.
+"""
+
+import logging
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+log = logging.getLogger(f"{__package__.removesuffix('._guards')}.stalls")
+
+#: After its patience, a writer gets this long to learn the cause from a distant primary. Then it logs what it knows.
+INQUIRY_SECONDS = 2.0
+#: A cause is out of date once no caller has waited for its subject for this long.
+FORGET_SECONDS = 3.0
+WATCH_SECONDS = 0.2
+
+
+@dataclass
+class _CallersWait:
+    """What one caller waits for, such as "entry 7", and the little that it knows before it has found the cause."""
+
+    subject: str
+    so_far: str
+    matters: Callable[[], bool]
+    since: float = field(default_factory=time.monotonic)
+
+
+class Stalls:
+    """The waits of one writer. Any object can stand for a ``caller``."""
+
+    def __init__(self, node_id: str, patience: float) -> None:
+        self._node_id = node_id
+        self._patience = patience
+        self._waits: dict[object, _CallersWait] = {}
+        self._causes: dict[str, str] = {}  # by subject, all that was logged since the writer last continued
+        self._subject = ""  # of the latest cause
+        self._began = self._confirmed = 0.0
+        self._has_thread = False
+        self._lock = threading.RLock()
+
+    def wait(self, caller: object, subject: str, so_far: str, matters: Callable[[], bool] = lambda: True) -> None:
+        """Note what the caller is about to wait for. The wait is logged only while it ``matters``."""
+        with self._lock:
+            if caller not in self._waits or self._waits[caller].subject != subject:
+                self._waits[caller] = _CallersWait(subject, so_far, matters)
+            self._waits[caller].so_far = so_far
+            if not self._has_thread:
+                with suppress(RuntimeError):  # Python cannot start another thread
+                    threading.Thread(target=self._watch, name="pghc stalls", daemon=True).start()
+                    self._has_thread = True
+
+    def found_cause(self, caller: object, cause: str) -> None:
+        """Record why the caller waits, and log the first cause of each subject."""
+        with self._lock:
+            wait = self._waits[caller]
+            is_new = wait.subject not in self._causes
+            if not self._causes:
+                self._began = wait.since
+            self._causes[wait.subject] = " ".join(cause.split())  # libpq's errors have several lines
+            self._subject, self._confirmed = wait.subject, time.monotonic()
+            if is_new:
+                log.warning("%s waits for %s: %s.", self._node_id, wait.subject, self._causes[wait.subject])
+
+    def end_wait(self, caller: object) -> None:
+        with self._lock:
+            self._waits.pop(caller, None)
+
+    def continues(self, caller: object, number: int) -> None:
+        """The caller's transaction begins. That ends the stall, if there was one."""
+        with self._lock:
+            self.end_wait(caller)
+            if self._causes:
+                seconds = time.monotonic() - self._began
+                log.warning("%s continues with number %d, after %.1f s.", self._node_id, number, seconds)
+                self._causes.clear()
+                for wait in self._waits.values():  # these callers are only waking up
+                    wait.since = time.monotonic()
+
+    def explanation(self) -> str:
+        """A sentence about the present stall for an error, with a space after it. Empty without a stall."""
+        with self._lock:
+            if not self._causes or time.monotonic() > self._confirmed + FORGET_SECONDS:
+                return ""
+            return f"The writer waits for {self._subject}: {self._causes[self._subject]}. "
+
+    def _watch(self) -> None:
+        """Log each wait that lasts too long. The thread ends in the writer's first pause."""
+        while True:
+            time.sleep(WATCH_SECONDS)
+            with self._lock:
+                if not self._waits:
+                    self._has_thread = False
+                    return
+                overdue = time.monotonic() - self._patience - INQUIRY_SECONDS
+                for caller, wait in self._waits.items():
+                    if wait.subject == self._subject:
+                        self._confirmed = time.monotonic()
+                    if wait.since < overdue and wait.matters():
+                        self.found_cause(caller, self._causes.get(wait.subject, wait.so_far))
