@@ -189,7 +189,7 @@ def source_page(name: Path) -> Path:
     text = f"---\norphan: true\n---\n# `{name}`\n\n{include}\n"
     if name == CORE:  # it tells the reader to open the other files
         files = sorted(
-            path for path in (ROOT / CORE.parent).iterdir() if path.suffix in SOURCES and path != ROOT / CORE
+            path for path in (ROOT / CORE.parent).iterdir() if path.suffix in (".py", ".sql") and path != ROOT / CORE
         )
         files.sort(key=lambda path: path.name.startswith("_"))
         pages = "".join(f"{source_page(path.relative_to(ROOT)).name}\n" for path in files)

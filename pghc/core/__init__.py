@@ -38,7 +38,8 @@ mistakes, and ``_setup/`` has the operator's tools.
 Then read ``batch_writer.py``. Its `BatchWriter` keeps the same rules, and commits many more transactions per second if
 many threads share it.
 
-This folder needs only kazoo and psycopg (3.2.4 or later). Copy it into your project under any name.
+This folder needs only kazoo and psycopg (3.2.4 or later). ``pip install`` of the folder makes it ``pghc_core``. You can
+also copy it into your project under any name.
 """
 
 from ._setup.change import change_schema

@@ -18,7 +18,7 @@ NODE_ID = re.compile(r"[a-z][a-z0-9-]{0,30}")
 
 
 class Row(NamedTuple):
-    """One entry of the table ``chain``. ``zk_id`` is its number, and ``node_id`` the primary that owns it."""
+    """One entry of the table ``chain``: its number ``zk_id``, its owner ``node_id``, and its ``hash`` from `link`."""
 
     zk_id: int
     node_id: str

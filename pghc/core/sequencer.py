@@ -39,8 +39,8 @@ class Owner(NamedTuple):
 class Sequencer:
     """Gives out the numbers 1, 2, 3, ... under ``path``, which must hold nothing else. Safe for many threads.
 
-    Every call raises `TimeoutError` if ZooKeeper does not answer within ``timeout`` seconds. This is the sequencer for
-    your application. It is not ``pghc.Sequencer``, which keeps the log of the lab's five writers.
+    ``zookeeper`` is a started kazoo client. Every call raises `TimeoutError` if ZooKeeper does not answer within
+    ``timeout`` seconds. This class is not ``pghc.Sequencer``, which keeps the log of the lab's five writers.
     """
 
     def __init__(self, zookeeper: KazooClient, path: str, timeout: float = 10.0) -> None:
@@ -49,7 +49,7 @@ class Sequencer:
         paths.create(zookeeper, path, timeout)
 
     def take(self, node_id: str, timeout: float = 10.0) -> int:
-        """The next number, now owned by the primary ``node_id``.
+        """The next number, now owned by the primary ``node_id``. Waits up to ``timeout`` seconds.
 
         If ZooKeeper's reply is lost, the retry takes another number. The first one stays unused, and rule 4 fills it.
         """
@@ -61,7 +61,7 @@ class Sequencer:
         raise SetupError(f"{self.path} has no number left. Nothing was committed. Begin a new chain and path.")
 
     def owner(self, number: int, timeout: float = 10.0) -> Owner | None:
-        """The owner of ``number``. None if the number is not given out yet, or forgotten."""
+        """The owner of ``number``, or None if it is forgotten or not given out yet. Waits up to ``timeout`` seconds."""
         try:
             node_id, stat = self._ask(lambda: self.zookeeper.get_async(self._node(number)), timeout)
         except zk.NoNodeError:
@@ -69,7 +69,10 @@ class Sequencer:
         return Owner(node_id.decode(), time.time() - stat.created)
 
     def last(self, timeout: float = 10.0, *, sync: bool = False) -> int:
-        """The highest number given out so far. The client's server may lag, unless ``sync`` lets it catch up first."""
+        """The highest number given out so far. Each request waits up to ``timeout`` seconds.
+
+        The client's server may lag, unless ``sync`` lets it catch up first.
+        """
         if sync:
             self._ask(lambda: self.zookeeper.sync_async(self.path), timeout)
         stat = self._ask(lambda: self.zookeeper.exists_async(self.path), timeout)
@@ -83,7 +86,7 @@ class Sequencer:
         """Delete the numbers up to ``up_to``, which must be an entry of the chain. The numbering continues.
 
         ZooKeeper keeps every node in memory, and an owner is needed only until its entry exists. Raises `SetupError`
-        if ZooKeeper refuses.
+        if ZooKeeper refuses. Each request waits up to ``timeout`` seconds.
         """
         names = self._ask(lambda: self.zookeeper.get_children_async(self.path), timeout)
         old = [f"{self.path}/{name}" for name in names if name.startswith("n-") and _number_of(name) <= up_to]
@@ -91,7 +94,10 @@ class Sequencer:
             paths.delete(self.zookeeper, self.path, old[start : start + _FORGET_AT_ONCE], timeout)
 
     def skip(self, up_to: int, timeout: float = 10.0) -> None:
-        """Continue after ``up_to``, the chain's last entry, once ZooKeeper has lost its data. No writer may run."""
+        """Continue after ``up_to``, the chain's last entry, once ZooKeeper has lost its data.
+
+        No writer may run. Each request waits up to ``timeout`` seconds.
+        """
         while (missing := up_to - self.last(timeout, sync=True)) > 0:
             paths.use_up(self.zookeeper, self.path, min(missing, _SKIP_AT_ONCE), timeout)
 

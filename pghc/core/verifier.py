@@ -18,7 +18,8 @@ BATCH_ROWS = 10_000
 class Verdict:
     """The result of `verify` for the table ``chain``. The lab's class of this name judges a whole history instead.
 
-    ``valid`` is None for an empty chain, which proves nothing. ``zk_id`` is the first wrong entry, if any.
+    ``valid`` is None for an empty chain, which proves nothing. ``reason`` says what was checked or what is wrong.
+    ``zk_id`` is the first wrong entry, if any.
     """
 
     valid: bool | None
@@ -34,7 +35,10 @@ class Verdict:
 
 
 def verify(connection: Connection, *others: Connection, last: int | None = None) -> Verdict:
-    """The verdict on the ``last`` entries (default: all) of each server. A server may lag, but must not differ."""
+    """The verdict on the ``last`` entries (default: all) of each server. A server may lag, but must not differ.
+
+    ``connection`` and the ``others`` are psycopg connections, one to each server.
+    """
     if last is not None and last < 1:
         raise SetupError(f"last={last} verifies nothing. Use 1 or more.")
     ends = {db: _last_number(db) for db in (connection, *others)}

@@ -47,7 +47,8 @@ def set_up_as_the_page_says(stack):
     blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", page, re.DOTALL | re.MULTILINE))  # the last of each language
     tools = find_tools(print)
     project = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=in_memory())))
-    shutil.copytree(ROOT / "pghc/core", project / "order", ignore=shutil.ignore_patterns("__pycache__"))
+    for name in ("pghc_core", "order"):  # as pip installs it, and as a copy under another name
+        shutil.copytree(ROOT / "pghc/core", project / name, ignore=shutil.ignore_patterns("__pycache__"))
     (project / "zoo.cfg").write_text(blocks["ini"])
     user = {}
     if tools.uid is not None:  # Postgres refuses root

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Problem(NamedTuple):
-    """One thing that would break a guarantee.
+    """One thing that would break a guarantee. ``what`` describes it, and ``kind`` is its category, such as "chain".
 
     ``repair`` holds statements to run on ``node``, one by one and in autocommit. It is empty if no SQL can repair the
     problem, and then ``what`` says what to do.
@@ -21,7 +21,10 @@ class Problem(NamedTuple):
 
 @dataclass(frozen=True, repr=False)
 class Report:
-    """The result of `check_setup`. True if there is no problem. Run the repairs in the order of ``problems``."""
+    """The result of `check_setup`. True if there is no problem.
+
+    ``nodes`` has the node_id of each given primary. Run the repairs in the order of ``problems``.
+    """
 
     nodes: tuple[str, ...]
     problems: tuple[Problem, ...]

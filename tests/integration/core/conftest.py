@@ -51,7 +51,7 @@ def operator(servers, stack):
         re.findall(r"^```python\n(.*?)^```", (ROOT / "docs/core/operations.md").read_text(), re.DOTALL | re.MULTILINE)
     )
     names = {}
-    exec(code.replace("from order import", "from pghc.core import"), names)  # noqa: S102 (the manual's own text)
+    exec(code.replace("pghc_core", "pghc.core"), names)  # noqa: S102 (the manual's own text)
     ports = {US: servers.ports["5501"], EU: servers.ports["5502"], AP: servers.ports["5503"]}
 
     def connect(node_id, **more):

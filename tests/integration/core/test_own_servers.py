@@ -62,7 +62,7 @@ def test_a_copy_of_the_core_runs_the_example_on_servers_that_the_lab_has_not_sta
 
 def test_the_recipe_for_fastapi_serves_more_requests_at_once_than_it_has_threads(servers, operator, monkeypatch):
     code = re.search(r"(?s)```python\n(.*?)```", (ROOT / "docs/core/services.md").read_text())[1]
-    code = code.replace("from order import", "from pghc.core import").replace("2181", servers.ports["2181"])
+    code = code.replace("pghc_core", "pghc.core").replace("2181", servers.ports["2181"])
     exec(code, names := {"connect": operator.connect})  # noqa: S102 (the manual's own text)
     monkeypatch.setenv("NODE_ID", US)
     ticket_0_breaks_the_connection = "check (id > 0 or pg_terminate_backend(pg_backend_pid()))"
@@ -432,6 +432,31 @@ def test_a_migration_leaves_the_connections_their_settings_and_says_that_it_has_
     assert str(change_schema(operator.primaries, ddl)).startswith("The change is committed.")
     assert us.execute("show all").fetchall() == before
     assert us.execute("select session_user").fetchone() == (us.info.user,)
+
+
+def test_the_procedure_names_the_region_and_the_session_for_which_all_wait(operator):
+    sequencer = Sequencer(operator.zookeeper, "/shop/order")
+
+    def answer(connect=operator.connect):
+        return operator.waits_for(sequencer, US, connect)
+
+    def connect_without_ap(node_id):
+        return operator.connect(node_id, dbname="missing" if node_id == AP else "postgres")
+
+    operator.run(US, "select")
+    number = sequencer.last() + 1
+    assert answer() == f"number {number} has no owner"
+    with operator.connect(US) as blocker, blocker.transaction():
+        blocker.execute("lock table account")  # holds up the subscription
+        with Writer(sequencer, AP, operator.connect, idle_timeout=30).transaction() as db:
+            db.execute("update account set balance = balance")
+            assert answer().startswith(f"{AP} holds number {number}: [({db.info.backend_pid}, 'pghc writer', ")
+            assert answer(connect_without_ap) == f"{AP} owns number {number}, and is not available"
+        assert answer() == f"replication lags: {US} and {AP} end at different entries"
+    operator.run(US, "select")
+    abandoned = sequencer.take(EU)
+    until("the number has no session", lambda: answer() == f"{EU} holds number {abandoned}: []")
+    assert operator.run(US, "select max(zk_id) from chain") == [(abandoned + 1,)]
 
 
 @pytest.mark.parametrize("restored", [0, 1])

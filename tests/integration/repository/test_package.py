@@ -107,6 +107,17 @@ def test_metadata_and_description_are_such_as_a_registry_takes(built: Built) -> 
     assert said.count("PASSED") == 2
 
 
+def test_the_core_builds_alone_and_imports_without_the_lab(tmp_path: Path) -> None:
+    core = ROOT / "pghc/core"
+    tool("build", "--wheel", "--outdir", tmp_path, core)
+    wheel = tmp_path / f"pghc_core-{VERSION}-py3-none-any.whl"
+    files = [*core.rglob("*.py"), core / "schema.sql", core / "py.typed"]
+    carried = {name for name in members(wheel) if ".dist-info/" not in name}
+    assert carried == {f"pghc_core/{path.relative_to(core)}" for path in files}
+    program = "import sys; sys.modules['pghc'] = None; sys.path.insert(0, sys.argv[1]); import pghc_core"
+    subprocess.run([sys.executable, "-I", "-c", program, wheel], timeout=200, check=True)
+
+
 @pytest.mark.exhaustive("it installs the package once more")
 def test_the_packages_of_make_demo_are_enough_for_the_story_and_for_a_cluster(built: Built, tmp_path: Path) -> None:
     environment = {name: value for name, value in os.environ.items() if name not in ("VIRTUAL_ENV", "CONDA_PREFIX")}

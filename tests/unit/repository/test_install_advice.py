@@ -6,12 +6,16 @@ import pytest
 
 from tests.helpers import ROOT
 
-BY_NAME = re.compile(r"""\b(?:[Ii]nstall|uv add)\s+(?:-\S+\s+)*[`'"\\]*pghc(?:\[[^]]*\])?(?![\w/[-]|\.\w| @)""")
+BY_NAME = re.compile(
+    r"""\b(?:[Ii]nstall|uv add)\s+(?:-\S+\s+)*[`'"\\]*pghc(?:[-_]core)?(?:\[[^]]*\])?(?![\w/[-]|\.\w| @)"""
+)
 PAGES = ["*.md", "docs/**/*.md", "examples/**/*.md", "cluster/*.md", "notebooks/**/*.md", "notebooks/**/*.ipynb"]
-PROGRAMS = ["pghc/**/*.py", "scripts/*.*", "cluster/**/*.sh"]
+PROGRAMS = ["pghc/**/*.py", "pghc/core/README.md", "scripts/*.*", "cluster/**/*.sh"]
 
 
-@pytest.mark.parametrize("advice", ["pip install pghc", "pip install -U 'pghc[lab]'", "Install `pghc[lab]` into"])
+@pytest.mark.parametrize(
+    "advice", ["pip install pghc", "uv add pghc-core", "pip install -U 'pghc[lab]'", "Install `pghc[lab]` into"]
+)
 def test_an_installation_by_name_is_recognised(advice):
     assert BY_NAME.search(advice)
 
