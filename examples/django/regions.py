@@ -21,7 +21,8 @@ from django.contrib.postgres.operations import NotInTransactionMixin
 from django.contrib.postgres.signals import get_citext_oids, get_hstore_oids
 from django.core.management.base import OutputWrapper
 from django.core.management.sql import emit_post_migrate_signal, emit_pre_migrate_signal
-from django.db import connection, transaction
+from django.db import connection, connections, transaction
+from django.db.backends.postgresql.base import DatabaseWrapper
 from django.db.migrations import Migration, RunPython, SeparateDatabaseAndState
 from django.db.migrations.executor import MigrationExecutor
 from django.db.migrations.operations.base import Operation
@@ -29,9 +30,12 @@ from django.db.migrations.state import ModelState, ProjectState, StateApps
 from django.db.migrations.writer import OperationWriter
 from django.utils import translation
 from django.utils.module_loading import module_has_submodule
+from psycopg.adapt import PyFormat
+from psycopg.pq import Format
 from psycopg.rows import tuple_row
+from psycopg.types.range import Range
 
-from pghc.core import Report, SetupError, Writer, change_schema, check_setup  # or from your copy
+from pghc.core import Report, SetupError, Writer, change_schema, check_setup  # or from pghc_core, or your copy
 
 Primaries = Mapping[str, psycopg.Connection[Any]]
 _Plan = list[tuple[Migration, bool]]
@@ -59,8 +63,41 @@ CHANGED_CATALOGS = """select relname from pg_stat_xact_sys_tables
     where schemaname = 'pg_catalog' and relname !~ '^pg_statistic' and n_tup_ins + n_tup_upd + n_tup_del > 0"""
 
 
+class Borrower(DatabaseWrapper):  # type: ignore[misc]
+    """Django's backend on the connection ``lent``, whose transaction belongs to the writer."""
+
+    def get_new_connection(self, conn_params: dict[str, Any]) -> Any:
+        db, adapters = self.lent, conn_params["context"]
+        db.cursor_factory, db.row_factory = conn_params["cursor_factory"], tuple_row
+        for name in ("jsonb", "inet", "cidr", "timestamptz"):
+            db.adapters.register_loader(name, adapters.get_loader(adapters.types[name].oid, Format.TEXT))
+        db.adapters.register_dumper(Range, adapters.get_dumper(Range, PyFormat.TEXT))
+        return db
+
+    def set_autocommit(self, autocommit: bool) -> None:
+        self.validate_no_atomic_block()
+        self.autocommit = autocommit
+
+
 @contextmanager
 def ordered(writer: Writer) -> Iterator[None]:
+    own = connections["default"]
+    own.validate_no_atomic_block()
+    connections["default"] = borrower = Borrower(own.settings_dict)
+    try:
+        with borrower.wrap_database_errors, writer.transaction() as borrower.lent:
+            borrower.connect()
+            borrower.set_autocommit(False)  # so that atomic() uses savepoints
+            with transaction.atomic():
+                yield
+    finally:
+        connections["default"] = own
+    borrower.run_and_clear_commit_hooks()
+
+
+@contextmanager
+def _on_own_connection(writer: Writer) -> Iterator[None]:
+    """Like `ordered`, but in no batch. All parts of a migration need the login and settings of Django's connection."""
     transaction.set_autocommit(False)  # so that atomic() uses savepoints
     try:
         with connection.wrap_database_errors, writer.transaction(connection.connection), transaction.atomic():
@@ -158,7 +195,7 @@ class _Regions:
 
     @contextmanager
     def rows_only(self) -> Iterator[None]:
-        with ordered(self.writer):
+        with _on_own_connection(self.writer):
             yield
             if _execute(CHANGED_CATALOGS):
                 what = f"{self.writer.node_id}: Python code has run DDL, which the other primaries would not get"
@@ -209,7 +246,7 @@ def _apply_plan(regions: _Regions, executor: MigrationExecutor, plan: _Plan) -> 
     state = before.clone()
     for migration, _ in plan:
         _apply_in_parts(regions, migration, state)
-        with ordered(regions.writer):
+        with _on_own_connection(regions.writer):
             _record_applied(executor, (migration.app_label, migration.name))
             _execute("delete from migration_progress where migration = %s", str(migration))
             _execute(_Record(str(migration), -1, [], None).insert())

@@ -19,7 +19,7 @@ DJANGO_PROJECT = """
 import sys, django, psycopg
 from django.conf import settings
 from kazoo.client import KazooClient
-from order import NotCommitted, Sequencer, Writer
+from order import BatchWriter, NotCommitted, Sequencer, Writer
 
 zookeeper_port, *ports = sys.argv[1:]
 ports = dict(zip(["us-east", "eu-west", "ap-south"], ports))
@@ -103,6 +103,25 @@ APPS = Path(__file__).with_name("django_apps")
 DJANGO_MODULE = (ROOT / "examples/django/regions.py").read_text()
 DJANGO_SECTION = (ROOT / "docs/core/services.md").read_text().partition("## Django")[2]
 ORDERED_RECIPE, MIGRATE_RECIPE = re.findall(r"(?ms)^```python\n(.*?)^```", DJANGO_SECTION)
+#: Users have copied this from the manual of 0.5.
+RELEASED_RECIPE = """
+from contextlib import contextmanager
+
+from django.db import connection, transaction
+
+
+@contextmanager
+def ordered(writer):
+    transaction.set_autocommit(False)  # so that atomic() uses savepoints
+    try:
+        with connection.wrap_database_errors, writer.transaction(connection.connection), transaction.atomic():
+            yield
+        callbacks = connection.run_on_commit
+    finally:
+        connection.close()  # Django opens another for the next query
+    connection.run_on_commit = callbacks
+    connection.run_and_clear_commit_hooks()
+"""
 
 
 class DjangoProject:
@@ -150,7 +169,8 @@ def project(servers, operator):
 
 @pytest.mark.django
 def test_the_manual_and_the_module_for_django_have_the_same_transaction():
-    assert ORDERED_RECIPE.split("def ordered(writer):")[1] in DJANGO_MODULE
+    without_types = re.sub(r": (Writer|bool|dict\[str, Any\])| -> [^:]+|  # type: .*", "", DJANGO_MODULE)
+    assert ORDERED_RECIPE[ORDERED_RECIPE.index("class ") :] in without_types
 
 
 @pytest.mark.django
@@ -260,7 +280,12 @@ def test_a_django_migration_that_stops_midway_continues_without_repeating_a_part
 
 
 TRANSACTIONS = """
-from django.db import IntegrityError, models
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
+from django.contrib.postgres.fields import DateTimeRangeField, HStoreField
+from django.db import IntegrityError, connection, models
+from django.db.models.functions import Cast
+from psycopg.types.range import Range
 
 class Ticket(models.Model):
     home = models.TextField()
@@ -274,6 +299,7 @@ with ordered(writer):
     Ticket.objects.create(home="django first")
     try:
         with transaction.atomic():
+            transaction.on_commit(lambda: print("never"))
             Ticket.objects.create(home=None)
     except IntegrityError:
         Ticket.objects.create(home="django second")
@@ -291,18 +317,53 @@ except NotCommitted:
     print("not committed")
 try:
     with ordered(writer), connection.cursor() as cursor:
+        transaction.on_commit(lambda: print("never"))
         cursor.execute("create temp table t (id int unique initially deferred); insert into t values (1), (1)")
 except IntegrityError:
     print("refused at the commit")
+with ordered(writer):
+    transaction.on_commit(lambda: print("never"))
+    Ticket.objects.create(home="django rolled back")
+    transaction.set_rollback(True)
+try:
+    with transaction.atomic(), ordered(writer):
+        print("never")
+except transaction.TransactionManagementError:
+    pass
+
+now = datetime.now(UTC)
+values = {models.JSONField: {"a": [1]}, models.DateTimeField: now, models.GenericIPAddressField: "192.0.2.1",
+          HStoreField: {"a": "1"}, DateTimeRangeField: Range(now, None)}
+def read(_):
+    with ordered(writer), connection.cursor() as cursor:
+        columns = [Cast(models.Value(value, field()), field()) for field, value in values.items()]
+        [row, _] = Ticket.objects.values_list(*columns).iterator()
+        assert row == tuple(values.values()) and row[1].tzinfo == UTC, row
+        assert cursor.execute("select user, current_setting('timezone')").fetchone() == ("librarian", "UTC")
+        assert connection.connection._notice_handlers == []
+        return connection.connection.info.backend_pid
+print("connections:", len(set(ThreadPoolExecutor(4).map(read, range(4)))))
+with writer.transaction() as db:
+    plain = db.execute("select user = session_user, current_setting('timezone'), '[1]'::jsonb").fetchone()
+    assert plain == (True, "Europe/Berlin", [1]), plain
 """
+WITH_BATCHES = "writer = BatchWriter(writer.sequencer, 'eu-west', connect, local=[], timeout=200, idle_timeout=200)\n"
 
 
 @pytest.mark.django
-def test_ordered_commits_at_the_end_of_its_block_or_not_at_all(project, operator):
+@pytest.mark.parametrize(
+    ("recipe", "connections"),
+    [(ORDERED_RECIPE + WITH_BATCHES, 1), (ORDERED_RECIPE, 4), (RELEASED_RECIPE, 4)],
+    ids=["BatchWriter", "Writer", "released"],
+)
+def test_ordered_commits_at_the_end_of_its_block_or_not_at_all(project, operator, stack, recipe, connections):
     table = (
         "set role librarian; create table ticket (id uuid primary key default gen_random_uuid(), home text not null)"
     )
     assert change_schema(operator.primaries, table)
-    done = project.run(ORDERED_RECIPE + TRANSACTIONS)
-    assert done.stdout == "2 committed\nautocommit: True\nnot committed\nrefused at the commit\n", done.stderr
+    stack.callback(change_schema, operator.primaries, "drop table ticket")
+    done = project.run(recipe + TRANSACTIONS)
+    assert done.returncode == 0, done.stderr
+    outcomes = ["2 committed", "autocommit: True", "not committed", "refused at the commit"]
+    assert done.stdout.splitlines() == [*outcomes, f"connections: {connections}"]
     assert everywhere(operator, "select home from ticket order by 1") == [("django first",), ("django second",)]
