@@ -51,6 +51,7 @@ class Writer:
 
     def __post_init__(self) -> None:
         check_arguments(self.node_id, (self.timeout, self.patience, self.idle_timeout), self.local)
+        _ = self._stalls  # made now, so that all threads share it
 
     @contextmanager
     def transaction(self, connection: Connection | None = None) -> Iterator[Connection]:
@@ -70,7 +71,7 @@ class Writer:
     async def run(self, function: Callable[[Connection], Result]) -> Result:
         """For asyncio: call the plain ``function(connection)`` in a `transaction`, and return its result.
 
-        A caller that is cancelled before the function returns never commits. After that, it may have committed.
+        If a cancellation reaches this call before the function returns, nothing commits. After that, it may.
         """
         return await in_own_thread(self.node_id, self.transaction(), function)
 

@@ -49,6 +49,9 @@ class Batch:
         """Whether the next transaction can begin without ZooKeeper and the other regions."""
         return bool(self.used and self.unused)
 
+    def has_run_for(self, seconds: float) -> bool:
+        return self.began is not None and time.monotonic() - self.began > seconds
+
     def replace(self, numbers: range) -> None:
         self.last_commit = self.began = None
         self._used, self.numbers = 0, numbers
@@ -125,7 +128,7 @@ class BatchGuard(TransactionGuard):
     def _note_block(self, number: int) -> None:
         super()._note_block(number)
         cause = f"its owner is {self._node_id}, and this writer is still running its transaction"
-        self._stalls.wait(self, f"entry {number}", cause, matters=lambda: len(self.line) > 1)
+        self._stalls.wait(self._outcome, f"entry {number}", cause, matters=lambda: len(self.line) > 1)
 
     def _prepare_commit(self) -> None:
         """Check that the written tables replicate, and make the commit durable.
@@ -142,7 +145,7 @@ class BatchGuard(TransactionGuard):
         self._outcome.committing = True
 
     def batch_has_run_too_long(self) -> bool:
-        return self.batch.began is not None and time.monotonic() - self.batch.began > self._limits.batch_time
+        return self.batch.has_run_for(self._limits.batch_time)
 
     def showing_life(self) -> AbstractContextManager[None]:
         """Send heartbeats during a long wait, so that the server does not take this writer for frozen."""

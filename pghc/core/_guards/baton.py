@@ -50,7 +50,7 @@ class Baton:
         def leave_for_a_stuck_block() -> None:
             """Pass the turn on when the watchdog fires, but only if the transaction already has its number."""
             if outcome.number is not None:  # the user's code may never return, and does not use the batch
-                stalls.end_wait(guard)
+                stalls.end_wait(outcome)
                 leave()
 
         sequencer, node_id, connect, limits, local, stalls, _ = self._writer
@@ -59,7 +59,8 @@ class Baton:
             if time.monotonic() >= deadline:  # a new connection would add its connect_timeout
                 raise TimeoutError("the primary did not answer in time")
         kept, self._session = self._session, None
-        session = kept or WriterSession(connect, node_id)
+        with outcome.connecting():
+            session = kept or WriterSession(connect, node_id)
         try:
             primaries = Primaries(session.db, node_id, connect, sequencer, deadline)
             guard = BatchGuard(primaries, limits, local, outcome, session=session, batch=self.batch, line=self._line)
@@ -81,7 +82,8 @@ class Baton:
         try:
             if self.batch.is_running() or (self.batch.unused and self._session):
                 outcome = CommitProgress(self._writer.node_id, self._writer.stalls)
-                with suppress(OrderError, OSError, psycopg.Error), self.turn(deadline, outcome, lambda: None) as guard:
+                turn = self.turn(deadline, outcome, lambda: None)
+                with suppress(OrderError, OSError, psycopg.Error), outcome.reported(), turn as guard:
                     self._writer.give_up(guard.db, self.batch.numbers)
         finally:
             self.batch.replace(range(0))

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Collection, Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 
 import psycopg
 from psycopg.adapt import AdaptersMap
@@ -32,17 +32,13 @@ def guarded(
     """The guard of one transaction, on the ``given`` connection or on a new one."""
     deadline = time.monotonic() + limits.timeout
     node_id = outcome.node_id
-    with (
-        outcome.reported(),
-        not_nested(sequencer.path),
-        connected(connect, node_id, deadline, given=given) as db,
-        outcome.watching(db),
-        closing(
-            TransactionGuard(Primaries(db, node_id, connect, sequencer, deadline), limits, local, outcome)
-        ) as guard,
-    ):
-        guard.check()
-        yield guard
+    with outcome.reported(), not_nested(sequencer.path), ExitStack() as stack:
+        with outcome.connecting():
+            db = stack.enter_context(connected(connect, node_id, deadline, given=given))
+        guard = TransactionGuard(Primaries(db, node_id, connect, sequencer, deadline), limits, local, outcome)
+        with outcome.watching(db), closing(guard):
+            guard.check()
+            yield guard
 
 
 class TransactionGuard:
@@ -70,11 +66,12 @@ class TransactionGuard:
         self._waits_for_zookeeper()
         check_sequencer(self._sequencer, self._node_id, self._start.last.zk_id, self.seconds_left())
         others = self._primaries.check_own(self._start)
-        self._stalls.end_wait(self)
+        self._stalls.end_wait(self._outcome)
         self._tables.prepare(self._start.added_tables, others)
 
     def close(self) -> None:
-        self._stalls.end_wait(self)
+        if self._outcome.number is not None:  # otherwise the error will name the wait
+            self._stalls.end_wait(self._outcome)
         self._owners.close()
 
     def seconds_left(self) -> float:
@@ -87,16 +84,17 @@ class TransactionGuard:
         self._waits_for_zookeeper()
         self._taken_before = self._sequencer.last(self.seconds_left())
         self._catch_up(fill)
+        self._stalls.end_wait(self._outcome)
         announce(self.db, self._taken_before)
         self._waits_for_zookeeper()
 
     def after_taking(self, *numbers: int) -> None:
         """Show the other writers that the owner of ``numbers`` is alive."""
-        self._stalls.end_wait(self)
+        self._stalls.end_wait(self._outcome)
         claim(self.db, self._taken_before, *numbers)
 
     def _waits_for_zookeeper(self) -> None:
-        self._stalls.wait(self, "ZooKeeper", "it has not answered. Check that the client reaches a quorum")
+        self._stalls.wait(self._outcome, "ZooKeeper", "it has not answered. Check that the client reaches a quorum")
 
     def _catch_up(self, fill: Callable[["TransactionGuard", Row], None]) -> None:
         """Wait while this primary lags. So a retry during an outage does not abandon one more number, either."""
@@ -115,7 +113,7 @@ class TransactionGuard:
 
     def waits_in_vain(self, last: Row, patience: float | None = None) -> bool:
         """Wait for the entry after ``last``. True if the patience has run out, and False if it may have arrived."""
-        self._waits_for_entry(last.zk_id + 1, "ZooKeeper has not named its owner yet")
+        self._waits_for_entry(last.zk_id + 1, "the cause is not known yet")
         if not self._listening:  # a writer that never waits does not pay for this
             query(self.db, "listen chain")
             self._listening = True
@@ -127,10 +125,11 @@ class TransactionGuard:
         if seconds > 0 and list(self.db.notifies(timeout=seconds, stop_after=1)):
             return False
         self._check_time(last.zk_id + 1)
+        self._waits_for_entry(last.zk_id + 1, "ZooKeeper has not named its owner yet")
         return True
 
     def _waits_for_entry(self, number: int, so_far: str) -> None:
-        self._stalls.wait(self, f"entry {number}", so_far)
+        self._stalls.wait(self._outcome, f"entry {number}", so_far)
 
     @contextmanager
     def block(self, entry: Row) -> Iterator[None]:
@@ -144,7 +143,7 @@ class TransactionGuard:
         self._prepare_commit()
 
     def _note_block(self, number: int) -> None:
-        self._stalls.continues(self, number)
+        self._stalls.continues(self._outcome, number)
 
     def _prepare_commit(self) -> None:
         """Check that the written rows will replicate, and make the commit wait for the disk."""
@@ -161,17 +160,18 @@ class TransactionGuard:
     @contextmanager
     def connect_to_owner(self, entry: Row) -> Iterator[Connection]:
         """A connection to the owner's primary. The cause is recorded first, because an insert there may block."""
-        self._waits_for_entry(entry.zk_id, f"its owner is {entry.node_id}, and the cause is not known yet")
+        self._waits_for_entry(entry.zk_id, f"its owner {entry.node_id} has not answered")
         with self._owners.primary(entry) as there:
-            if self._owners.cause:
-                self._stalls.found_cause(self, self._owners.cause)
+            has_just_arrived = self._owners.cause == not_replicated(self._node_id)
+            if self._owners.cause and not has_just_arrived:
+                self._stalls.found_cause(self._outcome, self._owners.cause)
             yield there
 
     def note_filled(self, entry: Row, *more: Row) -> None:
         numbers = f"the numbers {entry.zk_id} to {more[-1].zk_id}" if more else f"number {entry.zk_id}"
         log.warning("%s has filled %s, which %s had left empty.", self._node_id, numbers, entry.node_id)
-        if self._owners.cause:
-            self._stalls.found_cause(self, not_replicated(entry.node_id))
+        if self._owners.cause and entry.node_id != self._node_id:
+            self._stalls.found_cause(self._outcome, not_replicated(entry.node_id))
 
     def dead_after(self, entry: Row) -> list[Row]:
         """The entries that can be filled together with ``entry``, because their writers have died, too."""
@@ -186,14 +186,14 @@ class TransactionGuard:
             pass  # a timeout that connect() has set, so the owner has answered
         except psycopg.OperationalError as error:
             if self.seconds_left():  # otherwise this writer has cut the connection itself
-                self._stalls.found_cause(self, f"its owner {entry.node_id} is not available ({error})")
+                self._stalls.found_cause(self._outcome, f"its owner {entry.node_id} is not available ({error})")
         self._check_time(entry.zk_id)
 
     def note_no_owner(self, number: int) -> None:
         """Record that ZooKeeper lacks this number. Raise if the time is up."""
         cause = f"{self._sequencer.path} lacks this number: it was deleted, or another node there has used it up"
         self._waits_for_entry(number, cause)
-        self._stalls.found_cause(self, cause)
+        self._stalls.found_cause(self._outcome, cause)
         self._check_time(number)
 
     def _check_time(self, missing: int) -> None:

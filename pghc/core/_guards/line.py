@@ -8,11 +8,11 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from statistics import median
 
-#: A caller needs a reserve, and the time of several usual turns. Half its timeout always counts as enough.
+#: A caller needs a reserve, and the time of two slow turns. Half its timeout always counts as enough.
 RESERVE_SECONDS = 1.0
-RESERVE_TURNS = 3
+RESERVE_TURNS = 2
+REMEMBERED_TURNS = 16
 #: A caller loses its turn this long after its timeout. The waiting ones look for that at this interval.
 OVERDUE_SECONDS = 1.0
 
@@ -39,9 +39,9 @@ class WaitingLine:
         self._next_turn_is_long = next_turn_is_long
         self._on_overdue = on_overdue
         self._places: list[Place] = []  # also the holder
-        # The seconds of the last three turns of each kind. Their median ignores one stall
-        self._long_turns = deque([0.0] * 3, maxlen=3)
-        self._short_turns = deque([0.0] * 3, maxlen=3)
+        # The seconds of the last turns of each kind
+        self._long_turns = deque([0.0, 0.0], maxlen=REMEMBERED_TURNS)
+        self._short_turns = deque([0.0, 0.0], maxlen=REMEMBERED_TURNS)
         self._similar_turns = self._long_turns  # those of the holder's kind
         self._turn_began = 0.0
         self._changed = threading.Condition(self.lock)
@@ -100,7 +100,8 @@ class WaitingLine:
 
     def _choose_next(self) -> Place:
         """The oldest caller with enough time left, or else the newest."""
-        needed = min(RESERVE_SECONDS + RESERVE_TURNS * median(self._similar_turns), self._timeout / 2)
+        slow_turn = sorted(self._similar_turns)[-2]  # the slowest may have been a stall, which is over
+        needed = min(RESERVE_SECONDS + RESERVE_TURNS * slow_turn, self._timeout / 2)
         for place in self._places:
             if place.came + self._timeout - time.monotonic() >= needed:
                 return place

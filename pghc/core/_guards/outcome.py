@@ -14,9 +14,9 @@ from .stalls import Stalls
 MAYBE = "It may have committed. Retry only if it is idempotent."
 
 
-@dataclass
+@dataclass(eq=False)
 class CommitProgress:
-    """How far a transaction has come, which decides what an exception means."""
+    """How far a transaction has come, which decides what an exception means. It is its own key in ``stalls``."""
 
     node_id: str
     stalls: Stalls
@@ -32,6 +32,16 @@ class CommitProgress:
         self.committing = True
 
     @contextmanager
+    def connecting(self) -> Iterator[None]:
+        """Surrounds the opening of the writer's own connection, so that an outage of its primary is logged."""
+        self.stalls.wait(self, "its own primary", "it has not answered")
+        try:
+            yield
+        except psycopg.OperationalError as error:
+            self.stalls.found_cause(self, f"it is not available ({error})")
+            raise
+
+    @contextmanager
     def reported(self) -> Iterator[None]:
         """Explain a fault before the block, and an exception that a signal handler raises during the commit."""
         try:
@@ -42,6 +52,8 @@ class CommitProgress:
             if self.committing and not isinstance(error, OrderError | psycopg.Error):
                 raise MaybeCommitted(f"{self.node_id}: {error!r} interrupted the commit. {MAYBE}") from error
             raise
+        finally:
+            self.stalls.end_wait(self)
 
     @contextmanager
     def watching(self, db: Connection) -> Iterator[None]:
@@ -59,6 +71,7 @@ class CommitProgress:
             raise NotCommitted(f"{what}. Nothing was committed. Retry.") from error
 
     def _never_began(self, error: BaseException) -> NotCommitted:
+        self.stalls.report_if_overdue(self)
         return NotCommitted(f"{self.node_id}: {error}. {self.stalls.explanation()}Nothing was committed. Retry later.")
 
 

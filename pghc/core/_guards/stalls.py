@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 log = logging.getLogger(f"{__package__.removesuffix('._guards')}.stalls")
 
@@ -27,7 +27,7 @@ class _CallersWait:
     subject: str
     so_far: str
     matters: Callable[[], bool]
-    since: float = field(default_factory=time.monotonic)
+    since: float
 
 
 class Stalls:
@@ -41,13 +41,13 @@ class Stalls:
         self._subject = ""  # of the latest cause
         self._began = self._confirmed = 0.0
         self._has_thread = False
-        self._lock = threading.RLock()
+        self._lock = threading.Lock()  # never held while logging, because a handler may be slow
 
     def wait(self, caller: object, subject: str, so_far: str, matters: Callable[[], bool] = lambda: True) -> None:
         """Note what the caller is about to wait for. The wait is logged only while it ``matters``."""
         with self._lock:
             if caller not in self._waits or self._waits[caller].subject != subject:
-                self._waits[caller] = _CallersWait(subject, so_far, matters)
+                self._waits[caller] = _CallersWait(subject, so_far, matters, time.monotonic())
             self._waits[caller].so_far = so_far
             if not self._has_thread:
                 with suppress(RuntimeError):  # Python cannot start another thread
@@ -57,14 +57,19 @@ class Stalls:
     def found_cause(self, caller: object, cause: str) -> None:
         """Record why the caller waits, and log the first cause of each subject."""
         with self._lock:
-            wait = self._waits[caller]
-            is_new = wait.subject not in self._causes
-            if not self._causes:
-                self._began = wait.since
-            self._causes[wait.subject] = " ".join(cause.split())  # libpq's errors have several lines
-            self._subject, self._confirmed = wait.subject, time.monotonic()
-            if is_new:
-                log.warning("%s waits for %s: %s.", self._node_id, wait.subject, self._causes[wait.subject])
+            news = self._record(self._waits[caller], cause)
+        if news:
+            log.warning("%s", news)
+
+    def report_if_overdue(self, caller: object, grace: float = 0.0) -> None:
+        """Record what is known so far, if the caller has waited for its patience and ``grace`` seconds more."""
+        with self._lock:
+            wait = self._waits.get(caller)
+            if not wait or time.monotonic() < wait.since + self._patience + grace or not wait.matters():
+                return
+            news = self._record(wait, self._causes.get(wait.subject, wait.so_far))
+        if news:
+            log.warning("%s", news)
 
     def end_wait(self, caller: object) -> None:
         with self._lock:
@@ -72,14 +77,14 @@ class Stalls:
 
     def continues(self, caller: object, number: int) -> None:
         """The caller's transaction begins. That ends the stall, if there was one."""
+        self.end_wait(caller)
         with self._lock:
-            self.end_wait(caller)
-            if self._causes:
-                seconds = time.monotonic() - self._began
-                log.warning("%s continues with number %d, after %.1f s.", self._node_id, number, seconds)
-                self._causes.clear()
-                for wait in self._waits.values():  # these callers are only waking up
-                    wait.since = time.monotonic()
+            if not self._causes:
+                return
+            self._causes.clear()
+            for wait in self._waits.values():  # these callers are only waking up
+                wait.since = time.monotonic()
+        log.warning("%s continues with number %d, after %.1f s.", self._node_id, number, time.monotonic() - self._began)
 
     def explanation(self) -> str:
         """A sentence about the present stall for an error, with a space after it. Empty without a stall."""
@@ -87,6 +92,15 @@ class Stalls:
             if not self._causes or time.monotonic() > self._confirmed + FORGET_SECONDS:
                 return ""
             return f"The writer waits for {self._subject}: {self._causes[self._subject]}. "
+
+    def _record(self, wait: _CallersWait, cause: str) -> str:
+        """Keep the cause. Returns the text for the log, which is empty if this subject has been logged."""
+        is_new = wait.subject not in self._causes
+        if not self._causes:
+            self._began = wait.since
+        self._causes[wait.subject] = " ".join(cause.split())  # libpq's errors have several lines
+        self._subject, self._confirmed = wait.subject, time.monotonic()
+        return f"{self._node_id} waits for {wait.subject}: {self._causes[wait.subject]}." if is_new else ""
 
     def _watch(self) -> None:
         """Log each wait that lasts too long. The thread ends in the writer's first pause."""
@@ -96,9 +110,8 @@ class Stalls:
                 if not self._waits:
                     self._has_thread = False
                     return
-                overdue = time.monotonic() - self._patience - INQUIRY_SECONDS
-                for caller, wait in self._waits.items():
-                    if wait.subject == self._subject:
-                        self._confirmed = time.monotonic()
-                    if wait.since < overdue and wait.matters():
-                        self.found_cause(caller, self._causes.get(wait.subject, wait.so_far))
+                if any(wait.subject == self._subject for wait in self._waits.values()):
+                    self._confirmed = time.monotonic()
+                callers = list(self._waits)
+            for caller in callers:
+                self.report_if_overdue(caller, INQUIRY_SECONDS)

@@ -74,7 +74,8 @@ class Turns:
 
     def _next_turn_is_long(self) -> bool:
         """Whether no batch is running, so that the next turn needs ZooKeeper or the other regions."""
-        return not self._baton.batch.is_running()
+        batch = self._baton.batch
+        return not batch.is_running() or batch.has_run_for(self._limits.batch_time)
 
     def _replace_baton(self) -> None:
         """Give the line a new baton, because the holder of the turn is overdue.

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
+from unittest.mock import Mock
 
 import psycopg
 import pytest
@@ -122,12 +123,26 @@ def test_a_held_subscription_is_named_from_both_sides(db):
 
 
 def test_a_wait_for_zookeeper_is_logged(db, logged):
-    writer = db.batch_writer(EU, timeout=6, patience=0.1)
+    writer = db.batch_writer(EU, timeout=5, patience=0.1)
     unstarted = Sequencer(writer.sequencer.zookeeper, writer.sequencer.path)
     unstarted.zookeeper = KazooClient()
     with pytest.raises(NotCommitted, match="The writer waits for ZooKeeper"):
         run(replace(writer, sequencer=unstarted))
-    assert logged()[0].startswith(f"{EU} waits for ZooKeeper")
+    assert logged()[-1].startswith(f"{EU} waits for ZooKeeper")
+
+
+@both_writers
+def test_an_outage_of_the_writers_own_primary_is_logged_once(db, logged):
+    connect = Mock(side_effect=[psycopg.OperationalError("refused")] * 2 + [db.connect(EU)])
+    writer = replace(db.writer(EU, **PATIENT), connect=connect)
+    for _ in range(2):
+        with pytest.raises(NotCommitted):
+            run(writer)
+    assert not writer._stalls._waits
+    run(writer)
+    waits, continues = logged()
+    assert waits == f"{EU} waits for its own primary: it is not available (refused)."
+    assert "continues" in continues
 
 
 def test_a_replaced_connection_is_logged(db, logged):

@@ -22,7 +22,7 @@ def line_of(*waited, next_turn_is_long=False):
         ((90, 20, 10), False, 90),
         ((90, 20, 10), True, 20),
         ((99.5, 90, 10), False, 90),
-        ((90, 80, 75), True, 75),
+        ((90, 85, 80), True, 80),
     ],
 )
 def test_the_first_is_next_unless_its_time_is_too_short_for_such_a_turn(waited, next_turn_is_long, chosen):
@@ -34,12 +34,19 @@ def test_the_first_is_next_unless_its_time_is_too_short_for_such_a_turn(waited, 
 
 
 def test_the_line_learns_how_long_its_turns_take():
-    line, (first, second, _, fourth) = line_of(90, 90, 90, 10)
+    line, (first, second, _, fourth, _) = line_of(90, 90, 90, 45, 10)
     for place in (first, second):
         assert line.holder is place
         line._turn_began -= 40
         line.leave(place)
     assert line.holder is fourth
+
+
+def test_quick_turns_stay_in_the_order_of_arrival():
+    line, places = line_of(90, 90, 90, 90, 10)
+    for place in places:
+        assert line.holder is place
+        line.leave(place)
 
 
 def test_leaving_without_the_turn_or_a_second_time_gives_nobody_a_turn():

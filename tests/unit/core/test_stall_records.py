@@ -1,0 +1,58 @@
+"""When a writer's wait is logged, and for how long its errors name the cause."""
+
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from pghc.core._guards.stalls import Stalls
+from tests.helpers.waiting import until
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    clock = SimpleNamespace(now=0.0, sleep=lambda _: time.sleep(0.001), monotonic=lambda: clock.now)
+    monkeypatch.setattr("pghc.core._guards.stalls.time", clock)
+    return clock
+
+
+@pytest.fixture
+def stalls(clock):
+    yield (stalls := Stalls("eu-west", patience=1))
+    for caller in ("Alice", "Bob"):
+        stalls.end_wait(caller)
+
+
+def test_each_stall_has_one_record_at_its_beginning_and_one_at_its_end(stalls, clock, caplog):
+    for _ in range(2):
+        caplog.clear()
+        for caller in ("Alice", "Bob"):
+            stalls.wait(caller, "entry 7", "no answer")
+        clock.now += 10
+        until("the wait is logged", lambda: caplog.messages)
+        stalls.continues("Alice", 8)
+        stalls.report_if_overdue("Bob")
+        stalls.continues("Bob", 9)
+        assert caplog.messages == [
+            "eu-west waits for entry 7: no answer.",
+            "eu-west continues with number 8, after 10.0 s.",
+        ]
+        until("the thread has ended", lambda: not stalls._has_thread)
+
+
+def test_a_wait_that_is_short_or_does_not_matter_is_not_logged(stalls, clock, caplog):
+    stalls.wait("Alice", "entry 7", "it runs", matters=lambda: False)
+    clock.now += 10
+    stalls.wait("Bob", "ZooKeeper", "no answer")
+    for caller in ("Alice", "Bob"):
+        stalls.report_if_overdue(caller)
+    assert caplog.messages == []
+
+
+def test_an_error_does_not_name_a_cause_for_which_no_caller_has_waited_lately(stalls, clock):
+    stalls.wait("Alice", "entry 7", "no answer")
+    stalls.found_cause("Alice", "its owner is down")
+    stalls.end_wait("Alice")
+    assert stalls.explanation() == "The writer waits for entry 7: its owner is down. "
+    clock.now += 10
+    assert stalls.explanation() == ""
