@@ -31,7 +31,7 @@ async def in_own_thread(
             raise NotCommitted(f"{node_id}: the caller was cancelled. Nothing was committed.")
 
     def run() -> None:
-        result = None  # stays so after psycopg.Rollback
+        result = cast(Result, None)  # stays so after psycopg.Rollback
         try:
             with transaction as db:
                 roll_back_if_cancelled()
@@ -43,7 +43,7 @@ async def in_own_thread(
         except BaseException as error:
             outcome.set_exception(error)
         else:
-            outcome.set_result(cast(Result, result))
+            outcome.set_result(result)
 
     try:
         threading.Thread(target=contextvars.copy_context().run, args=[run], name="pghc caller", daemon=True).start()
