@@ -137,7 +137,7 @@ class HomeModule:
         self._parts.append((place, statement))
         needed_at_once = statement.uses | statement.uses_at_once
         if statement.is_cheap:
-            needed_at_once = statement.uses_at_once
+            needed_at_once = statement.uses_at_once | (statement.uses - statement.uses_later)  # with annotations
         elif statement.code.startswith(("if ", "try:")):  # it may have left a name as it was
             needed_at_once |= statement.defines
         for name in sorted(needed_at_once):

@@ -134,6 +134,8 @@ def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> CellStatemen
     uses_at_once = frozenset(each.get_name() for each in table.get_symbols() if each.is_referenced())
     if isinstance(node, ast.AugAssign):  # symtable counts `x += 1` only as an assignment
         uses_at_once |= defines
+    # Since Python 3.14, annotations have a scope of their own, which a call does not run
+    bodies = [each for each in table.get_children() if each.get_name() != "__annotate__"]
     is_definition = isinstance(node, _DEFINITIONS)
     has_no_effect = is_definition or isinstance(node, ast.ClassDef) or bool(uses & _OF_EXPERIMENTS)
     return CellStatement(
@@ -144,7 +146,7 @@ def _statement(cell_code: str, node: ast.stmt, cell: int | None) -> CellStatemen
         changes=frozenset() if has_no_effect else frozenset(_changed_names(node)),
         uses=uses,
         uses_at_once=uses_at_once,
-        uses_later=frozenset().union(*map(_global_names, table.get_children())),
+        uses_later=frozenset().union(*map(_global_names, bodies)),
         is_import=isinstance(node, ast.Import | ast.ImportFrom),
         is_cheap=is_definition or (isinstance(node, ast.Assign) and not uses),
     )
