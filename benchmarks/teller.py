@@ -106,6 +106,7 @@ def report(transfer: str, outcome: str) -> None:
 
 def main() -> None:
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection
+    logging.getLogger("pghc.core.stalls").setLevel(logging.ERROR)  # the stalls are intended
     job = json.loads(sys.stdin.readline())
     try:
         teller = Teller(View.from_dict(job["view"]), job["database"], batches=job["batches"])
