@@ -20,6 +20,7 @@ from tests.released.interfaces import text
 
 #: Each released commit, the newest first, and the prefixes of the modules whose public names it promises.
 RELEASES = {
+    "d574150d": ["pghc."],
     "1edb626": ["pghc."],
     "c38fe18": ["pghc."],
     "c40578d": ["pghc."],

@@ -24,8 +24,9 @@ COPYING = {
     "c40578d": "pghc.cli.copies import update",
     "c38fe18": "pghc.cli.copies import update",
     "1edb626": "pghc.cli.copies import update",
+    "d574150d": "pghc.cli.copies import update",
 }
-WITH_FOLDERS = ["997a494", "5e271eb", "dea548e", "c40578d", "c38fe18", "1edb626"]
+WITH_FOLDERS = ["997a494", "5e271eb", "dea548e", "c40578d", "c38fe18", "1edb626", "d574150d"]
 #: The releases whose lessons have no folders.
 without_folders = pytest.mark.parametrize("commit", ["2fb4eb7", "0808f06"], indirect=True)
 

@@ -14,7 +14,8 @@ from tests.helpers import ROOT
 from tests.helpers.release import environment
 
 RELEASES = [
-    "1edb626",
+    "d574150d",
+    pytest.param("1edb626", marks=pytest.mark.exhaustive("an older release")),
     pytest.param("c38fe18", marks=pytest.mark.exhaustive("an older release")),
     pytest.param("c40578d", marks=pytest.mark.exhaustive("an older release")),
     pytest.param("dea548e", marks=pytest.mark.exhaustive("an older release")),
@@ -59,7 +60,8 @@ def test_a_released_program_continues_a_released_chain_in_turns_with_the_release
 @pytest.mark.parametrize(
     ("release", "page"),
     [
-        ("1edb626", "README.md"),
+        ("d574150d", "README.md"),
+        pytest.param("1edb626", "README.md", marks=pytest.mark.exhaustive("an older release")),
         pytest.param("c38fe18", "README.md", marks=pytest.mark.exhaustive("an older release")),
         pytest.param("c40578d", "README.md", marks=pytest.mark.exhaustive("an older release")),
         pytest.param("dea548e", "README.md", marks=pytest.mark.exhaustive("an older release")),

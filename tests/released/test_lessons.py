@@ -24,6 +24,7 @@ ON_KIND = ("15-kubernetes", "16-kubernetes", "05-kubernetes")
 REPLACED = dict.fromkeys(("5e271eb", "dea548e", "c40578d"), ("05-common", "06-anomaly"))
 REPLACED["c38fe18"] = ("05-common", "05-early", "06-anomaly", "14-truncate")
 REPLACED["1edb626"] = (*REPLACED["c38fe18"], "13-latency")
+REPLACED["d574150d"] = REPLACED["1edb626"]
 
 
 def files_in(release: str) -> dict[Path, bytes]:
