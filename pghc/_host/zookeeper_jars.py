@@ -29,8 +29,8 @@ JARS = {
     "org.slf4j:slf4j-simple:2.0.13": "3153fe1d689cffb94f1530b58470c306685ba68844de8857116e3b6ebb81d9f7",
     "io.dropwizard.metrics:metrics-core:4.1.12.1": "cec34936faa625039f4e46123eccaa10a9eb9d9a40c6075830cd81330e259cf9",
     "org.xerial.snappy:snappy-java:1.1.10.5": "0f3f1857ed33116583f480b4df5c0218836c47bfbc9c6221c0d73f356decf37b",
-    "org.apache.zookeeper:zookeeper-jute:3.9.4": "bd9750935add09b6cb920f7bcf0fa7b9a8165c45cdafd8ee1fc6808c46ec9094",
-    "org.apache.zookeeper:zookeeper:3.9.4": "7bb3bb38bbddbc71424c59a7a0b170a1b2147313a84c972225ab0568dab513bf",
+    "org.apache.zookeeper:zookeeper-jute:3.9.6": "74f9cb1e4ba899ecc4b816201b4afd1c63c256705bd9176393fac4071597c75f",
+    "org.apache.zookeeper:zookeeper:3.9.6": "09bdf93be7c0b5b7cd9fe51bee6abe424796cd5aaf75cf0c10bbd6f1273562ee",
 }
 
 DEBIAN_PACKAGES = ("libslf4j-java", "libdropwizard-metrics-java", "libsnappy-java", "libzookeeper-java")
