@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import socket
 import struct
 import time
@@ -204,6 +205,23 @@ def test_a_connection_dialled_during_a_cut_hangs_and_opens_after_it(direction: t
                 await asyncio.wait_for(reader.read(1), 0.3)
             here.wan.set_link(*direction, state="open")
             assert await asyncio.wait_for(reader.readexactly(5), SECONDS) == b"hello"
+
+    run(scenario)
+
+
+def test_a_reset_ends_every_connection_although_macos_refuses_to_set_an_option(monkeypatch) -> None:
+    def refuse(*_):
+        raise OSError(errno.EINVAL, "Invalid argument")
+
+    async def scenario() -> None:
+        async with world(two_regions(5, 5)) as here:
+            connections = [await here.dial(), await here.dial()]
+            for streams in connections:
+                await ping(streams)
+            monkeypatch.setattr(socket.socket, "setsockopt", refuse)
+            here.wan.set_link("b", "a", state="reset")
+            for reader, _ in connections:
+                assert await asyncio.wait_for(reader.read(1), SECONDS) == b""
 
     run(scenario)
 
