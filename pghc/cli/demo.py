@@ -5,7 +5,7 @@ Every number printed is of this very run.
 
 from __future__ import annotations
 
-import os
+import secrets
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
@@ -282,7 +282,7 @@ def findings(verdict: Verdict) -> Table:
 
 def show(directory: Path | None, fast: bool) -> bool:
     """Run `pghc demo` in a ``directory`` that does not exist yet. Returns whether the story came to its end."""
-    chosen = place(directory or default_directory().with_name(f"demo-{os.getpid()}"))
+    chosen = place(directory or default_directory().with_name(f"demo-{secrets.token_hex(3)}"))
     if chosen.exists():
         raise BadInput(f"{chosen} exists, and the demo would delete it", "Choose another --dir.")
     interrupts.leaves("the demo's cluster is deleted")

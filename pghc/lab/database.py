@@ -96,7 +96,8 @@ class Database:
         self._closed = False
         self.regions = backend.topology.names
         script = scripts.read(schema)
-        self.name = lifecycle.create(self._views(), script, _psql() if script else "")
+        is_local = backend.name in ("embedded", "kind")
+        self.name = lifecycle.create(self._views(), script, _psql() if script else "", is_local=is_local)
 
     # Connections
 

@@ -32,6 +32,7 @@ from kazoo import exceptions as zk
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.states import KazooState
 
+from pghc._host import claims
 from pghc.errors import ClusterError, Unavailable
 from pghc.plumbing._lifetime import Closing, polls
 from pghc.plumbing.arguments import remaining
@@ -75,8 +76,15 @@ class Holder(NamedTuple):
         """
         if self in _GIVEN_BACK:
             return True
+        claimant = claims.owner_of(_claim_of(self))
+        if claimant is not claims.Owner.UNKNOWN:
+            return claimant is claims.Owner.ENDED
         is_local = self.host == socket.gethostname()
         return is_local and not psutil.pid_exists(self.pid)
+
+
+def _claim_of(holder: Holder) -> str:
+    return f"lease-{holder.pid}-{holder.since}"
 
 
 #: The latest leases that this process has released.
@@ -102,6 +110,7 @@ class Lease(Closing):
         self._region = view.region
         self.client = connect(view, timeout=timeout)
         self.client.add_listener(self._on_state)
+        claims.claim(_claim_of(self._me))
         try:
             self._ask("ensure_path", USERS)
             self._path, self._generation, self._version = self._join(fresh)
@@ -115,6 +124,7 @@ class Lease(Closing):
     def close(self) -> None:
         """Release the lease by ending its ZooKeeper session."""
         _GIVEN_BACK.append(self._me)
+        claims.forget(_claim_of(self._me))
         self.client.remove_listener(self._on_state)
         self.client.end()
 

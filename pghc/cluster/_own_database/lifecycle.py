@@ -1,7 +1,7 @@
 """Creates and drops a user's own databases on the primaries.
 
-A database's name holds the machine and the process that own it, so that a later process can drop what a killed one has
-left. A lock in a server could not tell this, because users kill the servers.
+Its process claims a database (`pghc._host.claims`), so that a later process can drop what a killed one has left. A lock
+in a server could not tell this, because users kill the servers.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from kazoo.exceptions import NoNodeError
 from psycopg import sql
 
 from pghc import core
-from pghc._host import postgres_settings
+from pghc._host import claims, postgres_settings
 from pghc._sql import scripts
 from pghc.cluster import settings
 from pghc.cluster._chain.mesh import SUBSCRIPTIONS, drop_subscription
@@ -99,16 +99,20 @@ def opened(view: View, name: str) -> Iterator[Connection]:
         yield connection
 
 
-def create(views: Sequence[View], schema: scripts.Source | scripts.Script, psql: str = "psql") -> str:
+def create(
+    views: Sequence[View], schema: scripts.Source | scripts.Script, psql: str = "psql", *, is_local: bool = False
+) -> str:
     """Create a database with ``schema`` on every primary, replicated in a full mesh. Returns its name.
 
+    ``is_local``: only this machine can reach the cluster.
     Raises `BadInput` or `ClusterError`, and then leaves no database.
     """
     script = scripts.read(schema)
     name = f"pghc_own_{_machine()}_{os.getpid()}_{secrets.token_hex(3)}"
     _in_use.add(name)
+    claims.claim(name)
     try:
-        _create_in_turn(views, name)
+        _create_in_turn(views, name, is_local)
         schemas.load(views, name, script, psql)
         _replicate(views, name)
     except BaseException:
@@ -154,6 +158,7 @@ def drop(views: Sequence[View], name: str, *, has_nodes: bool = True) -> None:
                 steps.append(partial(_delete_nodes, views[0], name))
             _in_parallel(operator.call, steps)
             _in_parallel(lambda view: _drop_database(view, name), views)
+        claims.forget(name)
     except Unavailable as error:
         what = f"{name} no longer replicates, but is not dropped: {views[0].region} reaches no quorum of ZooKeeper"
         raise Unavailable(what, "End the fault (see `pghc status`), and try again.") from error
@@ -162,6 +167,7 @@ def drop(views: Sequence[View], name: str, *, has_nodes: bool = True) -> None:
         raise ClusterError(what, error.remedy, node=error.node) from error
     finally:
         _in_use.discard(name)  # earlier, another thread would take it for a leftover and drop it, too
+        claims.give_up(name)
 
 
 def detach_all(views: Sequence[View], region: str) -> None:
@@ -205,15 +211,16 @@ def stop(connection: Connection, name: str) -> None:
     until_none(connection, workers, name, f"the replication of {name}")
 
 
-def _create_in_turn(views: Sequence[View], name: str) -> None:
+def _create_in_turn(views: Sequence[View], name: str, is_local: bool) -> None:
     """Create the empty database once there is room: its subscriptions must not compete with the lab's for workers."""
     most = int(postgres_settings.POSTGRES["max_logical_replication_workers"]) // len(_other_regions(views[0])) - 1
     before: set[str] = set()
     deadline = 0.0
     while True:
         everywhere = set().union(*_in_parallel(_database_names, views))
-        for leftover in filter(_is_leftover, everywhere):
-            drop(views, leftover)
+        for other in everywhere:
+            if _is_leftover(other, is_local):
+                drop(views, other)
         with connected(views[0], views[0].primary()) as turn:
             turn.execute("select pg_advisory_lock(hashtextextended('pghc_own', 0))")
             if len(present := set(_database_names_on(turn))) < most:
@@ -400,17 +407,21 @@ def _tree(client: KazooClient, roots: Sequence[str]) -> list[str]:
     return found + _tree(client, below) if below else found
 
 
-def _is_leftover(name: str) -> bool:
+def _is_leftover(name: str, is_local: bool) -> bool:
     """Whether the database's owner has ended or has given it up. Of another machine's database this is not known."""
+    claimant = claims.owner_of(name)
+    if claimant is not claims.Owner.UNKNOWN:
+        return claimant is claims.Owner.ENDED
+    # Without a claim, as from an earlier version, only the name tells of the owner
     owner = NAME.fullmatch(name)
-    if not owner or owner["machine"] != _machine():
+    if not owner or not (is_local or owner["machine"] == _machine()):
         return False
     pid = int(owner["pid"])
     return name not in _in_use if pid == os.getpid() else not psutil.pid_exists(pid)
 
 
 def _machine() -> str:
-    """A short hash of the host name, which marks the databases that this machine creates."""
+    """A short hash of the host name, by which earlier versions know the databases of this machine."""
     return f"{zlib.crc32(socket.gethostname().encode()):08x}"
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
 import sys
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
+
+import psutil
 
 from pghc.cluster import NodeStatus, State, Status, losses
 from pghc.cluster._chain.mesh import is_forked
@@ -205,9 +207,9 @@ def _remedy(access: Access, regions: int, machines: Mapping[str, str], cordoned:
 
 def _is_script_running(access: Access) -> bool:
     """Whether a script of ``cluster/`` is changing the cluster now."""
-    with suppress(OSError, ValueError):
-        os.kill(int((access.files / "owner").read_text()), 0)
-        return True
+    with suppress(OSError, ValueError, psutil.Error):
+        process = psutil.Process(int((access.files / "owner").read_text()))
+        return any(Path(word).name in ("up.sh", "down.sh") for word in process.cmdline())  # an id is used again
     return False
 
 

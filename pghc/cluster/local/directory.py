@@ -17,6 +17,7 @@ from typing import IO, Any
 
 import psutil
 
+from pghc._host.boot import boot_id
 from pghc._host.remedies import remedy
 from pghc.cluster import topologies
 from pghc.cluster.local import places
@@ -127,6 +128,8 @@ class ClusterDirectory:
         saved = self._saved_supervisor()
         machine = saved.get("machine", socket.gethostname())
         if machine == socket.gethostname() or _supervisor_process(saved):  # a laptop's name changes with its network
+            return
+        if boot_id() and saved.get("boot") == boot_id() and not self.in_use():  # it ran here, under another name
             return
         with suppress(FileNotFoundError):  # not every file system shares locks between machines
             if self.in_use() or abs(time.time() - self._supervisor.stat().st_mtime) < SILENCE_SECONDS:
@@ -288,7 +291,7 @@ class ClusterDirectory:
             yield lock_within(patience, lock)
 
     def save_supervisor(self, state: Mapping[str, Any]) -> None:
-        _write(self._supervisor, {**state, "machine": socket.gethostname()})
+        _write(self._supervisor, {**state, "machine": socket.gethostname(), "boot": boot_id()})
 
     def is_locked_by(self, lock: IO[str]) -> bool:
         """Whether this open file is still the directory's lock. It is not after the directory was moved or deleted."""

@@ -13,30 +13,31 @@ from hashlib import sha256
 from pathlib import Path
 from uuid import uuid4
 
-import psutil
-
-from pghc._host import directories
+from pghc._host import claims, directories
 from pghc.cluster import Backend
 
 
 @contextmanager
 def recorded(backend: Backend, fault: str) -> Iterator[None]:
     """Record during the block that ``fault`` is in force. Afterwards, say if another program has healed it."""
-    record = _write(backend, fault)
+    name = f"{os.getpid()}.{uuid4().hex}"
+    claims.claim(name)
+    record = _write(backend, name, fault)
     try:
         yield
     finally:
         if record and not _remove(record):
             _say(f"Another notebook has healed your fault ({fault}) before its end. Repeat this experiment.")
+        claims.forget(name)
 
 
-def _write(backend: Backend, fault: str) -> Path | None:
+def _write(backend: Backend, name: str, fault: str) -> Path | None:
     """Write the record of an open fault, and return its file.
 
     Returns None if the cache cannot be written. The fault must work nevertheless.
     """
     with suppress(OSError):
-        record = _folder(backend) / f"{os.getpid()}.{uuid4().hex}"
+        record = _folder(backend) / name
         record.parent.mkdir(parents=True, exist_ok=True)
         record.write_text(fault, encoding="utf-8")
         return record
@@ -47,9 +48,12 @@ def report_healed(backend: Backend) -> None:
     """After all faults were healed, name those of other programs that still run."""
     for record in sorted(_folder(backend).glob("*.*")):
         with suppress(OSError, ValueError):  # its block has just ended, or the file is not ours
-            owner = int(record.stem)
+            pid = int(record.stem)
             fault = record.read_text(encoding="utf-8")
-            if owner != os.getpid() and _remove(record) and psutil.pid_exists(owner):
+            if claims.owner_of(record.name) is not claims.Owner.RUNS:
+                _remove(record)
+                claims.forget(record.name)
+            elif pid != os.getpid() and _remove(record):
                 _say(f"This cell has healed a fault of another running notebook ({fault}). Repeat its experiment.")
 
 

@@ -287,9 +287,11 @@ def test_wrong_names_are_refused(db):
 
 def test_the_next_use_drops_the_database_of_a_killed_process_but_not_of_a_living_one(cluster):
     program = """
-import sys
+import os, socket, sys
 from pghc.cluster.backends import open_backend
 from pghc.lab.database import Database
+socket.gethostname = lambda: "name-in-another-network"
+os.getpid = os.getppid  # as if a running process had got the id of this one
 db = Database(open_backend("embedded", sys.argv[1]))
 with db.hold("us-east"), db.writer("us-east").transaction():
     print(db.name, flush=True)
@@ -305,12 +307,11 @@ with db.hold("us-east"), db.writer("us-east").transaction():
     assert traces(cluster) == set()
 
 
-def test_the_next_use_keeps_the_database_of_another_machine(cluster, db, monkeypatch):
-    with monkeypatch.context() as elsewhere:
-        elsewhere.setattr(lifecycle, "_machine", lambda: "0123abcd")
-        elsewhere.setattr(lifecycle, "_in_use", set())
-        Database(cluster).close()
-    assert db.name in traces(cluster)
+def test_a_database_without_a_claim_may_be_another_machines_unless_the_cluster_is_local():
+    of_no_process, of_a_process = (f"pghc_own_0123abcd_{pid}_abcdef" for pid in (2**30, 1))
+    assert not lifecycle._is_leftover(of_no_process, is_local=False)
+    assert lifecycle._is_leftover(of_no_process, is_local=True)
+    assert not lifecycle._is_leftover(of_a_process, is_local=True)
 
 
 @pytest.mark.slow
@@ -326,8 +327,7 @@ def test_no_more_databases_are_created_than_leave_the_lab_its_workers(cluster):
 
 def test_a_database_waits_for_room_while_other_programs_have_it(cluster, db, monkeypatch, caplog):
     monkeypatch.setitem(postgres_settings.POSTGRES, "max_logical_replication_workers", 4)  # room for one
-    monkeypatch.setattr(lifecycle, "_machine", lambda: "0123abcd")  # db now belongs to another program
-    monkeypatch.setattr(lifecycle, "_in_use", set())
+    monkeypatch.setattr(lifecycle, "_in_use", set())  # db now belongs to another program
     with monkeypatch.context() as impatient:
         impatient.setattr(lifecycle, "ROOM_SECONDS", 0)
         with pytest.raises(BadInput, match="room for 1"):

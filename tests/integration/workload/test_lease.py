@@ -116,6 +116,7 @@ def test_a_run_whose_process_was_killed_frees_the_chain(
     with begun(cluster, "--writer", "causal", "--seconds", "60") as first:
         first.send_signal(signal.SIGKILL)
         first.wait()
+        monkeypatch.setattr("socket.gethostname", lambda: "name-in-another-network")
         run = runs.run(cluster, "causal", clients=1, seconds=1)
     assert run.verdict.valid, str(run.verdict)
 

@@ -171,6 +171,13 @@ def test_a_cluster_that_runs_on_another_machine_is_left_alone_until_that_machine
     assert contents(tmp_path) == {}
 
 
+def test_a_cluster_that_was_killed_under_another_host_name_is_not_taken_for_another_machines(tmp_path, monkeypatch):
+    stopped_cluster(tmp_path / "cluster").save_supervisor({"pid": os.getpid()})
+    monkeypatch.setattr("socket.gethostname", lambda: "name-in-another-network")
+    Embedded(tmp_path / "cluster").down(purge=True)
+    assert contents(tmp_path) == {}
+
+
 @pytest.fixture
 def python_named(tmp_path):
     """Starts a Python under another name, with the argument of an API node."""
