@@ -138,6 +138,11 @@ async def _retry_until(deadline: float, attempt: Callable[[], Awaitable[T]]) -> 
 # The gateway
 
 
+def _full_name(service: str, namespace: str) -> str:
+    """A Service's name in DNS. Without the final dot, a resolver would first try the laptop's search domains."""
+    return f"{service}.{namespace}.svc.cluster.local."
+
+
 async def gateway() -> None:
     """Delay and forward all traffic that leaves this region, and take commands on the control port."""
     import uvicorn  # with the API's packages, which this pod's image has
@@ -146,11 +151,11 @@ async def gateway() -> None:
     wan = Wan(topology, rewrite_elections=False)  # servers' names lead to the region's own gateway already
     for node, service, port, listens in gateway_ports(topology):
         if node.region != region:
-            upstream = Address(f"{node.name}.{node.region}.svc.cluster.local", port)
+            upstream = Address(_full_name(node.name, node.region), port)
             await wan.listen(region, node.name, service, upstream, host="0.0.0.0", port=listens)  # noqa: S104  its pod's
     for other in topology.regions:
         if other.name != region:
-            upstream = Address(f"{writable(other.name)}.{other.name}.svc.cluster.local", 5432)
+            upstream = Address(_full_name(writable(other.name), other.name), 5432)
             port = writable_gateway_port(topology, other.name)
             await wan.listen(region, other.primary, "writable", upstream, host="0.0.0.0", port=port)  # noqa: S104
     say(f"the gateway of {region} carries {', '.join(f'{a} → {b}' for a, b in topology.pairs if region in (a, b))}")

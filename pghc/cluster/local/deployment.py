@@ -114,7 +114,8 @@ class LocalDeployment:
         directory = self.data / node.name  # its working directory, so that no setting contains the path
         classpath = os.pathsep.join(map(str, self._tools.classpath))
         hasty = () if self._cluster.durable else settings.JVM_NOT_DURABLE
-        options = [*settings.JVM, *settings.JVM_NO_TLS, *hasty, *settings.JVM_REMEMBERS, "-cp", classpath]
+        no_dns = "-Djdk.net.hosts.file=/etc/hosts"  # Java looks up the host name, and would wait for a silent server
+        options = [*settings.JVM, *settings.JVM_NO_TLS, *hasty, *settings.JVM_REMEMBERS, no_dns, "-cp", classpath]
         argv = [str(self._tools.java), *options, settings.ZOOKEEPER_MAIN, "zoo.cfg"]
         return Command(argv, directory, {"PATH": os.defpath, **settings.JVM_ENVIRONMENT}, self._tools.uid)
 

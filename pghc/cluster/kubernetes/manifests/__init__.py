@@ -116,6 +116,7 @@ def kind_config(topology: Topology, name: str, free: Iterator[int]) -> Json:
         "kind": "Cluster",
         "apiVersion": "kind.x-k8s.io/v1alpha4",
         "name": name,
+        "networking": {"dnsSearch": []},  # else pods would ask the laptop's DNS server for names in its domains
         # Containers would not start on a machine that does not let Kubernetes change oom scores
         "containerdConfigPatches": ['[plugins."io.containerd.grpc.v1.cri"]\n  restrict_oom_score_adj = true\n'],
         "kubeadmConfigPatches": [json.dumps(NO_LEADER_ELECTION)],
