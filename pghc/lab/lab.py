@@ -78,8 +78,8 @@ class Lab:
     def attach(cls, directory: str | Path | None = None, *, backend: str | None = None) -> Lab:
         """The cluster in ``directory`` (default: ``PGHC_DIR``, else this user's own), started if it does not run.
 
-        A cluster that is started here runs until this program ends, however often it attaches. Under a Jupyter server
-        with PGHC's extension, the default cluster runs until that server ends. One that ran already is left running.
+        A cluster that is started here runs until the last program that has attached to it ends. Under a Jupyter server
+        with PGHC's extension, the default cluster runs until that server ends. One of `pghc up` is left running.
         ``backend``: default ``PGHC_BACKEND``, else "embedded". Raises `ClusterError` with what to do.
         """
         shorten_errors(current_shell())
@@ -87,13 +87,15 @@ class Lab:
         cluster = open_backend(name, directory)
         if isinstance(cluster, Embedded):
             jupyter = _jupyter.server() if cluster.directory == default_directory() else None
-            cluster = Embedded(cluster.directory, owner=jupyter is None, _ends_with=jupyter)
+            cluster = Embedded(cluster.directory, owner=jupyter is None, _ends_with=jupyter, _shared=jupyter is None)
         if not cluster.status().healthy:
             with progress_line.line("starting the cluster") as tell:
                 with progress_line.with_clock(tell, "starting the cluster") as progress:
                     cluster.up(progress)
                 tell(f"the cluster runs: {', '.join(cluster.topology.names)}")
             report_healed(cluster)
+        if isinstance(cluster, Embedded):
+            cluster._share()
         if pod_notes.shows_pods(cluster):
             pod_notes.show_cluster(cluster.status())
         return cls(cluster, owner=isinstance(cluster, Embedded) and cluster.owned)

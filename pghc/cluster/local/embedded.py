@@ -65,6 +65,8 @@ class Embedded(Replacing):
     #: A connection to each supervisor that this process owns, by the supervisor's key. When the connection closes, the
     #: cluster ends. It belongs to the process, not to an object, because a notebook assigns its variables again.
     _owned: ClassVar[dict[str, socket.socket]] = {}
+    #: The same for the clusters that another process has started, and that this one keeps running.
+    _joined: ClassVar[dict[str, socket.socket]] = {}
 
     name = "embedded"
 
@@ -79,6 +81,7 @@ class Embedded(Replacing):
         owner: bool = False,
         durable: bool | None = None,
         _ends_with: int | None = None,  # the id of another process, with which a cluster that `up` starts ends
+        _shared: bool = False,  # other processes may join this owner, with `_share`
     ) -> None:
         self.durable = durable
         self.news: list[str] = []  # what the user should know after `up`
@@ -86,6 +89,7 @@ class Embedded(Replacing):
         self._wanted = topology
         self._owner = owner
         self._ends_with = _ends_with
+        self._shared = _shared
 
     @property
     def owned(self) -> bool:
@@ -118,7 +122,7 @@ class Embedded(Replacing):
                 raise ClusterError(what, "`pghc down` first: it is chosen when the servers start.")
         else:
             supervisor = self._start_supervisor(progress)
-        request = {"op": "up", "owner": self._owner} | ({} if running else {"repairs": True})
+        request = {"op": "up", "owner": self._owner} | ({} if running else {"repairs": True, "shared": self._shared})
         with self._open_request(supervisor, request) as (answers, connection):
             try:
                 new = _read_result(answers, progress).get("new", False)
@@ -139,6 +143,18 @@ class Embedded(Replacing):
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
             self.news += migration.carry(older, views, find_tools(progress), progress)
+
+    def _share(self) -> None:
+        """If another notebook has started the cluster, keep it running until this process has ended, too."""
+        supervisor = self._files.supervisor()
+        if supervisor is None or supervisor["key"] in self._owned | self._joined:
+            return
+        with (
+            suppress(ClusterError),  # an earlier version's supervisor does not know the request
+            self._open_request(supervisor, {"op": "share"}, ANSWER) as (answers, connection),
+        ):
+            if _read_result(answers, quiet):
+                self._joined[supervisor["key"]] = connection.dup()
 
     def _repair_patiently(self, progress: Progress) -> None:
         """Repair, and again if a server's answer comes too late only because the machine is overloaded."""
@@ -342,7 +358,8 @@ class Embedded(Replacing):
             self._check_space(cluster)
         self._files.make(cluster.data)
         self._files.save(cluster)
-        launch({"directory": str(self.directory), "tools": tools.to_json(), "ends_with": self._ends_with}, START)
+        lifetime = {"ends_with": self._ends_with, "detach": self._shared}
+        launch({"directory": str(self.directory), "tools": tools.to_json(), **lifetime}, START)
         for _ in polls(ANSWER, 0.05):
             if supervisor := self._files.supervisor():
                 return supervisor

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import select
+import signal
 import subprocess
 import sys
 from contextlib import suppress
@@ -31,6 +33,8 @@ def launch(orders: dict[str, Any], timeout: float) -> None:
         raise ClusterError(f"the supervisor did not start: {why}", remedies.remedy(why))
     for pipe in (child.stdin, child.stdout, child.stderr):
         pipe.close()
+    if orders.get("detach"):  # the child has forked the supervisor, and ends
+        child.wait(timeout)
     child.returncode = 0  # it outlives this process, so suppress the warning
 
 
@@ -50,5 +54,6 @@ def _start() -> subprocess.Popen[bytes]:
 
 def _end(child: subprocess.Popen[bytes]) -> str:
     """End the process. Returns its error output."""
-    child.terminate()
+    with suppress(ProcessLookupError, PermissionError):  # it has ended; macOS then denies the signal
+        os.killpg(child.pid, signal.SIGTERM)
     return child.communicate(timeout=20)[1].decode(errors="replace")

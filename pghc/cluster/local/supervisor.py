@@ -3,7 +3,8 @@
 `Embedded.up` starts it with a line of JSON on standard input. A line on standard output says that it accepts requests:
 on a loopback port, with a key, both in supervisor.json. Each request is a line of JSON on its own connection, and the
 answer is one line after any number of lines of progress. If the connection of the request `up` ends before the cluster
-is up, everything is stopped. If the client is the cluster's owner, this also holds afterwards.
+is up, everything is stopped. If the client is the cluster's owner, this also holds afterwards. Notebooks share
+a cluster: each becomes an owner with the request `share`, and the cluster ends with the last of them.
 
 Dead servers are not restarted without a request, because users of a laboratory want to see the fault.
 """
@@ -18,8 +19,8 @@ import secrets
 import signal
 import sys
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import asdict, replace
 from functools import partial
 from itertools import count, permutations, product
@@ -83,8 +84,11 @@ class Supervisor:
         self._starting: asyncio.Task[Any] | None = None
         self._repairing = False
         self._ending = asyncio.Event()
+        self._owners = 0  # their open connections
+        self._is_shared = False
         self._operations: dict[str, Callable[..., Awaitable[Any]]] = {
             "up": self.up,
+            "share": self._share,
             "repaired": self.repaired,
             "down": self.down,
             "nodes": self.nodes,
@@ -125,6 +129,10 @@ class Supervisor:
             else:
                 await self._heal(say)
             return {"up_seconds": self._up_seconds, "new": new}
+
+    async def _share(self, _: Say) -> bool:
+        """Whether the client has become one more owner."""
+        return self._is_shared
 
     async def repaired(self, _: Say) -> None:
         """Give the links their delays, if they still lack them since the start."""
@@ -533,20 +541,34 @@ class Supervisor:
                 return
             operation = self._operations[request.pop("op")]
             owner = request.pop("owner", False) and self._wan is None
-            work = asyncio.create_task(_outcome(_with_reports(operation(say, **request), say)))
-            gone = asyncio.create_task(reader.read())  # ends when the client closes the connection
-            if operation == self.up:
-                await self._wait_for_up(work, gone)
-            send(**await work)
-            if owner or request.get("repairs"):
-                with suppress(OSError):
-                    await gone
-                await self.repaired(quiet)
-            if owner:
-                self._ending.set()
+            if request.pop("shared", False) and owner:
+                self._is_shared = True
+            if operation == self._share:
+                owner = self._is_shared
+            with self._kept_running() if owner else nullcontext():
+                work = asyncio.create_task(_outcome(_with_reports(operation(say, **request), say)))
+                gone = asyncio.create_task(reader.read())  # ends when the client closes the connection
+                if operation == self.up:
+                    await self._wait_for_up(work, gone)
+                send(**await work)
+                if owner or request.get("repairs"):
+                    with suppress(OSError):
+                        await gone
+                    await self.repaired(quiet)
             await writer.drain()
             gone.cancel()
         writer.close()
+
+    @contextmanager
+    def _kept_running(self) -> Iterator[None]:
+        """Count one more owner during the block. The cluster ends with its last owner."""
+        self._owners += 1
+        try:
+            yield
+        finally:
+            self._owners -= 1
+            if self._owners == 0:
+                self._ending.set()
 
     async def _wait_for_up(self, work: asyncio.Task[dict[str, Any]], gone: asyncio.Task[bytes]) -> None:
         """Wait for `up`. A cold start is stopped if it fails or if its client disconnects."""
@@ -604,6 +626,8 @@ def main() -> None:
     if not (line := sys.stdin.readline()):
         return
     orders = json.loads(line)
+    if orders.get("detach") and os.fork():  # when VS Code closes a notebook, it kills all descendants of the kernel
+        return
     files = ClusterDirectory(Path(orders["directory"]))
     owner = psutil.Process(orders["ends_with"]) if orders.get("ends_with") else None
     with open(files.lock, "a") as lock:
