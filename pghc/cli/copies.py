@@ -16,7 +16,6 @@ import tempfile
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
-from importlib.metadata import version
 from itertools import count
 from pathlib import Path
 
@@ -24,6 +23,7 @@ from msgspec import DecodeError, json
 
 from pghc.cli._folding import fold
 from pghc.cli._teaching.questions import lesson_number, with_answer_cells
+from pghc.cli._version import own_version
 from pghc.cli.earlier import with_earlier_lessons
 from pghc.errors import BadInput
 
@@ -62,7 +62,7 @@ class Copy:
 
 def find(chosen: Path | None = None) -> Copy:
     """The lessons to open: those in ``chosen`` (default: `COPY`), copied there or updated. Raises `BadInput`."""
-    return update((chosen or Path(COPY)).expanduser(), _originals(), version("pghc"))
+    return update((chosen or Path(COPY)).expanduser(), _originals(), own_version())
 
 
 def _originals() -> Path:

@@ -49,7 +49,11 @@ def read_notebook(file: Path) -> NotebookNode:
     try:
         notebook: NotebookNode = nbformat.v4.upgrade(nbformat.reads(file.read_text("utf-8-sig"), as_version=4))
     except (OSError, ValueError, AttributeError, nbformat.ValidationError) as error:
-        raise BadInput(f"{file} is not a notebook", "Save it again in JupyterLab.") from error
+        raise BadInput(
+            f"{file} is not a notebook, or it is empty or damaged",
+            "If it is still open in JupyterLab, save it again. Otherwise look for an earlier copy in the folder "
+            ".ipynb_checkpoints, beside the place where it was written.",
+        ) from error
     return notebook
 
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 import logging
 import os
 import sys
-from importlib.metadata import version
 from typing import Annotated, NoReturn
 
 import typer
 
 from pghc.cli import advice, interrupts, terminal
+from pghc.cli._version import own_version
 from pghc.cli.commands import _explore, chain, cluster, fault, foreground, own_tools, runs
 from pghc.cli.commands.options import LADDER
 from pghc.errors import PghcError
@@ -69,7 +69,7 @@ faults.command()(fault.lose)
 
 def _print_version(wanted: bool) -> None:
     if wanted:
-        typer.echo(f"pghc {version('pghc')}")
+        typer.echo(f"pghc {own_version()}")
         raise typer.Exit
 
 
