@@ -87,7 +87,7 @@ fix: all ## Apply ruff's fixes
 
 clean: ## Delete your cluster with its data, .venv, and files that tools left
 	@if [ -x .venv/bin/python ]; then .venv/bin/python -m pghc down --purge || true; fi
-	rm -rf .venv .venv-site .venv-course .venv-hub docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
+	rm -rf .venv .venv-site .venv-course .venv-hub .venv*.lock docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # Fetches Postgres, Java and ZooKeeper where they are missing, so that no test has to wait for that

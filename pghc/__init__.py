@@ -13,8 +13,10 @@ A module is imported when one of its names is first used.
 from __future__ import annotations
 
 from importlib import import_module
+from os.path import realpath as _realpath
 from typing import TYPE_CHECKING
 
+__path__[0] = _realpath(__path__[0])  # .venv has a link to this folder, and modules look for the checkout around it
 __path__.append(f"{__path__[0]}/compat/_gone")  # released modules that were removed, such as pghc.log
 
 #: To export a name, add it here, for Python, and to the imports below, for editors and mypy.

@@ -5,8 +5,9 @@
 set -eu
 cd "$(dirname "$0")/.."
 PATH=$PATH:$PWD/.venv/bin
+oldest=3.11
 resolve() {
-    "${UV:-uv}" pip compile --quiet --universal --python-version 3.11 --generate-hashes \
+    "${UV:-uv}" pip compile --quiet --universal --python-version "$oldest" --generate-hashes \
         --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh "$@"
 }
 compile() { resolve "$@" pyproject.toml; }
@@ -19,3 +20,5 @@ compile "$@" --constraint requirements/all.txt --constraint requirements/course.
 compile "$@" --constraint requirements/image.txt --group hub --output-file requirements/hub.txt
 compile "$@" --constraint requirements/run.txt --group site --output-file requirements/site.txt requirements/build.in
 resolve "$@" --constraint requirements/all.txt --output-file requirements/uv.txt requirements/uv.in
+oldest=3.9
+resolve "$@" --output-file requirements/python.txt requirements/python.in

@@ -25,6 +25,8 @@ case " $* " in *" --backend kind "*) cluster/check.sh || finish $? ;; esac
 modules=jgo,kazoo,msgspec,psutil,psycopg_pool,rattler,typer,uuid_utils
 [ "$group" = run ] || modules=$modules,anywidget,cloudpickle,fastapi,jupyterlab,matplotlib,networkx,pandas,uvicorn
 active=${VIRTUAL_ENV:-${CONDA_PREFIX:-}}
+# VS Code's terminals activate .venv, which must still be kept up to date
+if [ -n "$active" ] && [ "$(cd "$active" 2>/dev/null && pwd -P)" = "$(pwd -P)/.venv" ] && ls .venv/.installed-* >/dev/null 2>&1; then active=; fi
 if [ -n "$active" ] && "$active/bin/python" -c "import $modules" 2>/dev/null; then
     python=$active/bin/python
 else

@@ -27,52 +27,16 @@ def run(checkout: Path, **environment: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=checkout, env=env, capture_output=True, text=True, timeout=280, check=False)
 
 
-def test_an_old_python_is_refused_by_its_version_with_what_to_do(checkout: Path) -> None:
-    old = checkout / "python3.9"
-    old.write_text('#!/bin/sh\n[ "$1" = --version ] && echo "Python 3.9.2" && exit 0\nexit 1\n')
+def test_a_python_before_3_9_is_refused_by_its_version_with_what_to_do(checkout: Path) -> None:
+    old = checkout / "python3.8"
+    old.write_text('#!/bin/sh\n[ "$1" = --version ] && echo "Python 3.8.2" && exit 0\nexit 1\n')
     old.chmod(0o755)
     done = run(checkout, PYTHON=str(old))
     assert done.returncode == 2
-    assert "needs Python 3.11 or later" in done.stderr
-    assert "Python 3.9.2" in done.stderr
-    assert "make demo PYTHON=" in done.stderr
+    assert "needs Python 3.9 or later" in done.stderr
+    assert "Python 3.8.2" in done.stderr
+    assert "PYTHON=/path" in done.stderr
     assert not (checkout / ".venv").exists()
-
-
-def stock_system(checkout: Path, system: str, processor: str, **programs: str) -> dict[str, str]:
-    """The environment of a machine with Python 3.9, a few tools, and ``programs`` as shell scripts."""
-    directory = checkout / "bin"
-    directory.mkdir()
-    for tool in ("sh", "cat", "cksum", "dirname", "find", "head", "sed"):
-        (directory / tool).symlink_to(shutil.which(tool))
-    programs["python3"] = '[ "$1" = --version ] && echo Python 3.9.6'
-    programs["uname"] = f'[ "$1" = -m ] && echo {processor} || echo {system}'
-    for name, script in programs.items():
-        (directory / name).write_text(f"#!/bin/sh\n{script}\n")
-        (directory / name).chmod(0o755)
-    (checkout / "my home").mkdir()
-    return {"PATH": str(directory), "HOME": str(checkout / "my home"), "PYTHON": ""}
-
-
-@pytest.mark.parametrize(("system", "processor", "loader"), [("Darwin", "arm64", "curl"), ("Linux", "x86_64", "wget")])
-def test_on_a_stock_system_the_printed_commands_install_a_python_that_the_next_try_finds(
-    checkout: Path, system: str, processor: str, loader: str
-) -> None:
-    installer = checkout / "installer"
-    installer.write_text(f'mkdir -p "$3/bin" && cp "{checkout}/new" "$3/bin/python3" && chmod +x "$3/bin/python3"')
-    (checkout / "new").write_text('#!/bin/sh\n[ "$1" != -m ] && echo Python 3.13.0')  # the run ends at `-m venv`
-    download = f'case $3 in */Miniforge3-{system}-{processor}.sh) cat "{installer}" > "$2" ;; *) exit 1 ;; esac'
-    environment = stock_system(checkout, system, processor, **{loader: download})
-    commands = [line for line in run(checkout, **environment).stderr.splitlines() if line.startswith("  ")]
-    terminal = environment | {"PATH": f"{environment['PATH']}:{os.defpath}"}
-    subprocess.run(["sh", "-ec", "\n".join(commands)], cwd=checkout, env=terminal, check=True)
-    assert "Making .venv with Python 3.13.0" in run(checkout, **environment).stderr
-    assert not (checkout / "miniforge.sh").exists()
-
-
-def test_a_user_of_homebrew_is_told_its_formula(checkout: Path) -> None:
-    said = run(checkout, **stock_system(checkout, "Darwin", "arm64", brew="")).stderr
-    assert "brew install python@3.13" in said
 
 
 def test_without_any_python_the_message_says_so(checkout: Path) -> None:
