@@ -1,16 +1,38 @@
-# Sourced by every script here before any syntax that an old bash would reject. macOS comes with bash 3.2 and without timeout.
+# Sourced by every script here first. macOS comes with bash 3.2 and without timeout.
 # shellcheck shell=bash
-fail() { # fail WHAT REMEDY...
-  printf 'error: %s\n' "$1" >&2
-  [ $# -lt 2 ] || printf '  %s\n' "${@:2}" >&2
-  exit 2
+print_error() { # print_error WHAT REMEDY...
+  printf 'error: %s\n' "$1"
+  [ $# -lt 2 ] || printf '  %s\n' "${@:2}"
 }
+fail() { print_error "$@" >&2; exit 2; }
 case $(uname -s) in MINGW* | MSYS* | CYGWIN*)
   fail "PGHC does not run on Windows outside WSL2" "Run it in WSL2 (wsl --install), or with the two Docker commands of README.md." ;;
 esac
-if [ "${BASH_VERSINFO[0]}" -lt 5 ] || ! command -v timeout >/dev/null; then
-  fail "bash 5 (this is $BASH_VERSION) and timeout are needed" "macOS: brew install bash coreutils"
-fi
+
+has_tools() { [ "${BASH_VERSINFO[0]}" -ge 5 ] && type timeout realpath sha256sum >/dev/null 2>&1; }
+
+# Without bash 5 and GNU's coreutils, the script begins again with those of conda-forge. Until then it must suit bash 3.2
+need_tools() { # need_tools ARGUMENT...: the script's own
+  local checkout tools remedy="Or install them yourself. macOS: brew install bash coreutils"
+  if has_tools; then return; fi
+  checkout=$(dirname "${BASH_SOURCE[0]}")/..
+  tools=$(CDPATH='' cd "$checkout" && scripts/venv.sh run >&2 && .venv/bin/python -m pghc._host.conda bash 'bash>=5' coreutils) ||
+    fail "bash 5 and GNU's coreutils are needed, and could not be fetched" "The reason is in the lines above. $remedy"
+  [[ -x $tools/bash && ! $BASH -ef $tools/bash ]] || fail "programs are missing in $tools" "Delete ${tools%/*}, and try again. $remedy"
+  export PATH=$tools:$PATH
+  exec "$tools/bash" "$0" "$@"
+}
+
+bounded() { # bounded SECONDS COMMAND...
+  if command -v timeout >/dev/null; then timeout --foreground "$@"; return; fi
+  local deadline=$((SECONDS + $1)) # for the checks before `need_tools`
+  "${@:2}" &
+  while kill -0 $! 2>/dev/null; do
+    [ $SECONDS -lt $deadline ] || kill -KILL $!
+    sleep 0.1
+  done
+  wait $!
+}
 
 export KUBERC=off # a user's ~/.kube/kuberc may change what kubectl does: with `delete --interactive` it deletes nothing here
 

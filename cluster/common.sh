@@ -1,10 +1,11 @@
-# Shared by up.sh, down.sh and status.sh, which source it.
+# Shared by up.sh, down.sh and status.sh, which source it. bash 3.2 can read it, but most functions work only after `need_tools`.
 # shellcheck shell=bash disable=SC2034  # used where it is sourced
 kind_provider=${KIND_EXPERIMENTAL_PROVIDER:-} # surroundings.sh removes the variable
 . "$(dirname "${BASH_SOURCE[0]}")/surroundings.sh"
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=${here%/*}
+. "$here/needs.sh"
 built=$PGHC_CACHE/node-image/bin # kind and kubectl, if up.sh has fetched them
 PATH=$PATH:$built
 
@@ -25,13 +26,12 @@ use_cluster() { # check the name, and set what the commands below need
   PATH=$work/bin:$PATH
 }
 # Every command has a timeout. The user's own kubeconfig is neither read nor changed
-bounded() { timeout --foreground "$@"; }
 k() { bounded 180 kubectl --kubeconfig "$work/kubeconfig" --context "kind-$name" --request-timeout 60s "$@"; }
 nodes() { bounded 120 docker ps --all --filter "label=io.x-k8s.kind.cluster=$name" --format '{{.Names}}' "$@"; }
 
 # Interruptions. Long commands run in their own process group, so Ctrl-C reaches only this script, which then ends them
 jobs=() beginning=
-exec {errors}>&2 # for traps: they may interrupt a command whose standard error is redirected
+errors=7; exec 7>&2 # for traps: they may interrupt a command whose standard error is redirected
 background() { # background COMMAND...: its process is ${jobs[-1]}
   beginning=yes; set -m; "$@" & jobs+=($!); set +m; beginning=
 }
@@ -50,7 +50,7 @@ stop_jobs() {
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-is() { kill -0 "$1" 2>/dev/null && ps -o args= -p "$1" | grep -q -- "$2"; } # is PROCESS WHAT
+is() { kill -0 "$1" 2>/dev/null && ps -ww -o args= -p "$1" | grep -qwE -- "$2"; } # is PROCESS WORDS: its id may have been used again
 
 # up.sh puts its nodes into a network with the cluster's name. Other kind clusters are in the network `kind`
 refuse_foreign() {
@@ -64,7 +64,7 @@ own() { # only one script at a time may change a cluster
   claim "$work" PGHC_CACHE asked.json making owner
   while ! (set -o noclobber; echo $$ > "$work/owner") 2>/dev/null; do
     local other; other=$(cat "$work/owner" 2>/dev/null) || continue
-    if is "${other:-0}" 'up.sh\|down.sh'; then fail "process $other is changing the cluster $name" "Wait for it, or end it: kill $other"; fi
+    if is "${other:-0}" 'up\.sh|down\.sh'; then fail "process $other is changing the cluster $name" "Wait for it, or end it: kill $other"; fi
     rm -f "$work/owner" # that process has ended
   done
 }
@@ -80,7 +80,7 @@ remove_cluster() { # its containers, volumes, network and files, as far as they 
   local all maker network=
   if exists && ! borrowed_network; then network=$name; fi
   maker=$(cat "$work/making" 2>/dev/null) || maker=
-  if [ "$maker" ] && is "$maker" 'up.sh\|kind create'; then kill -KILL -- "-$maker" 2>/dev/null || true; fi
+  if [ "$maker" ] && is "$maker" 'up\.sh|kind create'; then kill -KILL -- "-$maker" 2>/dev/null || true; fi
   ! making || sleep 3 # Docker may still be creating containers
   if command -v kind >/dev/null; then run timeout 180 kind delete cluster --name "$name" --kubeconfig "$work/kubeconfig" >/dev/null 2>&1 || true; fi
   mapfile -t all < <(nodes) # containers that kind did not remove, or all if kind is not installed
@@ -89,42 +89,9 @@ remove_cluster() { # its containers, volumes, network and files, as far as they 
   rm -rf "$work"
 }
 
-# kind ignores our network with Podman, and a snap cannot read the images' files in ~/.cache
-refuse_unfit_engine() {
-  local client podman="the kind cluster does not work with Podman"
-  local install="Docker Engine or Docker Desktop (https://docs.docker.com/get-docker/)"
-  local without="All lessons but 05 also run without kind: make lab"
-  [ "$kind_provider" != podman ] ||
-    fail "$podman, which KIND_EXPERIMENTAL_PROVIDER selects" "Unset that variable, and use $install." "$without"
-  if ! client=$(command -v docker); then
-    ! command -v podman >/dev/null || fail "Docker is not installed, and $podman" "Install $install." "$without"
-    return 0
-  fi
-  if [[ $(bounded 60 docker --version 2>&1 || true) == *[Pp]odman* || $(realpath "$client") == */podman ]]; then
-    fail "$podman, which $client runs" "Replace that command (the package podman-docker) with $install." "$without"
-  fi
-  if [[ $(bounded 60 docker version 2>&1 || true) == *[Pp]odman* ]]; then
-    fail "$podman, to which docker connects" "Use $install, and select it with DOCKER_HOST or \`docker context use\`." "$without"
-  fi
-  if [[ $client == */snap/bin/docker || $(realpath "$client") == */snap ||
-    $(bounded 60 docker info --format '{{.DockerRootDir}}' 2>/dev/null || true) == /var/snap/* ]]; then
-    fail "the kind cluster does not work with Docker as a snap" "Replace the snap with $install." "$without"
-  fi
+where_to_get() { # where_to_get kind|kubectl
+  if [ "$1" = kind ]; then echo https://kind.sigs.k8s.io/docs/user/quick-start/#installation; else echo https://kubernetes.io/docs/tasks/tools/; fi
 }
-
-need_docker() {
-  command -v docker >/dev/null || fail "Docker is not installed" \
-    "Laptop: install Docker Desktop or Docker Engine (https://docs.docker.com/get-docker/)." \
-    "Debian, also without systemd: sudo cluster/node-image/engine.sh start"
-  local why
-  why=$(timeout 120 docker info 2>&1 >/dev/null) && return
-  case $why in
-    *ermission\ denied*) fail "Docker runs, but $(id -un) may not use it" "sudo usermod -aG docker $(id -un), then log in again." ;;
-    *) fail "Docker is installed, but its engine does not answer" \
-      "Start Docker Desktop, or: sudo systemctl start docker" "Without systemd: sudo cluster/node-image/engine.sh start" ;;
-  esac
-}
-declare -A download=([kind]=https://kind.sigs.k8s.io/docs/user/quick-start/#installation [kubectl]=https://kubernetes.io/docs/tasks/tools/)
 need_program() { # need_program kind|kubectl
-  command -v "$1" >/dev/null || fail "$1 is not installed" "Get it: ${download[$1]}" "Or run cluster/up.sh, which fetches it from conda-forge."
+  command -v "$1" >/dev/null || fail "$1 is not installed" "Get it: $(where_to_get "$1")" "Or run cluster/up.sh, which fetches it from conda-forge."
 }

@@ -2,6 +2,8 @@
 # Remove the cluster that up.sh created, with its containers, volumes, network and kubeconfig. Images and caches stay: docs/lab/kubernetes.md
 # lists them. With --stop, only stop the nodes: up.sh starts them again with their data. If you interrupt it, run it again.
 . "$(dirname "$0")/common.sh"
+need_docker
+need_tools "$@"
 stop=
 while [ $# -gt 0 ]; do
   case $1 in
@@ -11,7 +13,6 @@ while [ $# -gt 0 ]; do
   esac
 done
 use_cluster
-need_docker
 own
 end() {
   local code=$?
@@ -33,7 +34,7 @@ if ! exists && ! making; then
 fi
 if [ "$stop" ]; then
   mapfile -t all < <(nodes)
-  [ ${#all[@]} = 0 ] || run timeout 120 docker stop --time 20 "${all[@]}" >/dev/null
+  [ ${#all[@]} = 0 ] || run timeout 120 docker stop -t 20 "${all[@]}" >/dev/null
   step "the nodes of $name are stopped"
   exit
 fi

@@ -46,7 +46,7 @@ choose_kubectl() { # choose_kubectl NODE_IMAGE: links it as $kubectl_link
     [ "$wanted" = $our_minor ] || ours=kubectl-1.$wanted
     chosen=$built/$ours
     [ -x "$chosen" ] || fetch_program "$ours" "$lack" || copy_kubectl "$1" "$chosen" ||
-      fail "$lack, and ours could not be fetched" "The reason is in the lines above. Or install it: ${download[kubectl]}, in version 1.$wanted"
+      fail "$lack, and ours could not be fetched" "The reason is in the lines above. Or install it: $(where_to_get kubectl), in version 1.$wanted"
   fi
   mkdir -p "${kubectl_link%/*}"
   [ "$kubectl_link" -ef "$chosen" ] || ln -sf "$chosen" "$kubectl_link"

@@ -5,6 +5,7 @@
 # nothing is printed. If it was interrupted, run it again to continue.
 # With the overlay `clusters`, every region has a cluster, and kubeconfig a context with the region's name.
 . "$(dirname "$0")/basics.sh"
+need_tools "$@"
 set -euo pipefail
 if [ $# = 0 ] || [ ! -f "$1/kustomization.yaml" ]; then echo "Usage: $0 DIRECTORY [kubectl's options]" >&2; exit 2; fi
 unset CDPATH KUBECTL_EXTERNAL_DIFF # the exit code of kubectl's own diff is needed

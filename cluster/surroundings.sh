@@ -5,8 +5,9 @@ for one in $(compgen -A function); do unset -f "$one"; done # exported ones go b
 . "$(dirname "${BASH_SOURCE[0]}")/basics.sh"
 meant='PATH|HOME|USER|LOGNAME|TERM|TMPDIR|XDG_*|PGHC_*'                           # where programs and files are; our own
 meant+='|DOCKER_HOST|DOCKER_CONTEXT|DOCKER_CONFIG|DOCKER_CERT_PATH|DOCKER_TLS_VERIFY' # which engine
-meant+='|*_proxy|*_PROXY|SSL_CERT_*|*_CA_BUNDLE|PIP_*'                            # how packages are fetched here
+meant+='|*_proxy|*_PROXY|SSL_CERT_*|*_CA_BUNDLE|PIP_*|PYTHON'                     # how packages are fetched here
 meant+='|GOPROXY|GOPRIVATE|GONOPROXY|GONOSUMDB|GOSUMDB|GOPATH|GOCACHE|GOMODCACHE'
+shopt -s extglob # bash 3.2 needs it for @(...)
 for one in $(compgen -e); do
   # shellcheck disable=SC2053  # a pattern; basics.sh has set KUBERC
   if [[ $one != @($meant|KUBERC) ]]; then unset -v "$one" 2>/dev/null || export -n "${one?}"; fi

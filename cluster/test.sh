@@ -3,6 +3,8 @@
 # Arguments go to pytest. `test.sh --images` only builds the images, which otherwise the tests wait for.
 # After a failure, the logs of all nodes and pods are saved in the directory PGHC_KIND_LOGS, if that is set.
 # Exit code 77: skipped, because no container engine can be started here.
+. "$(dirname "$0")/basics.sh"
+need_tools "$@"
 set -euo pipefail
 engine=$(dirname "$0")/node-image/engine.sh
 started=

@@ -1,8 +1,6 @@
 #!/usr/bin/env bash
 # Create a multi-region Kubernetes cluster with kind and start the lab on it, or repair the cluster that exists.
 . "$(dirname "$0")/common.sh"
-. "$here/kubectl.sh"
-. "$here/waiting.sh"
 
 usage() {
   cat <<'TEXT'
@@ -17,26 +15,37 @@ Usage: cluster/up.sh [options]
 TEXT
 }
 regions='' replicas='' file='' node_image='' keep='' only_images='' made='' installed='' repaired=''
-while [ $# -gt 0 ]; do
-  case $1 in
-    --regions | --replicas | --topology | --node-image | --name)
-      [ $# -gt 1 ] || fail "$1 needs a value"
-      case $1 in
-        --regions) regions=$2 ;; --replicas) replicas=$2 ;; --topology) file=$2 ;; --node-image) node_image=$2 ;; --name) name=$2 ;;
-      esac
-      shift 2 ;;
-    --keep) keep=yes; shift ;;
-    --images) only_images=yes; shift ;;
-    --help | -h) usage; exit ;;
-    *) usage >&2; fail "unknown option $1" ;;
-  esac
-done
+read_options() {
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --regions | --replicas | --topology | --node-image | --name)
+        [ $# -gt 1 ] || fail "$1 needs a value"
+        case $1 in
+          --regions) regions=$2 ;; --replicas) replicas=$2 ;; --topology) file=$2 ;; --node-image) node_image=$2 ;; --name) name=$2 ;;
+        esac
+        shift 2 ;;
+      --keep) keep=yes; shift ;;
+      --images) only_images=yes; shift ;;
+      --help | -h) usage; exit ;;
+      *) usage >&2; fail "unknown option $1" ;;
+    esac
+  done
+}
+read_options "$@"
 use_cluster
+if [ "$only_images" ]; then
+  check_engine
+  refuse_if_lacking
+elif [[ $file || ${regions:-3} != [2-5] || ${replicas:-2} != [0-5] ]]; then
+  refuse_unfit_machine 2 0 # the smallest cluster: Python has yet to read the topology, and `create` checks again
+else
+  refuse_unfit_machine "${regions:-3}" "${replicas:-2}"
+fi
+need_tools "$@"
+. "$here/kubectl.sh"
+. "$here/waiting.sh"
+. "$here/images/pinned.sh"
 log=$PGHC_CACHE/kind-logs/$name.log # not in $work, which is removed with the cluster
-# 1.34 runs on cgroup v1, too; the digest is the one that kind's release 0.33 names
-stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
-# The image of node-image/build.sh, and that of its older version, which compiled Kubernetes
-own_images=(kindest/node:v1.34.3-debian kindest/node:v1.34.4-source)
 
 # At the end of a failed or interrupted start: print the servers that are not ready, Kubernetes' warnings, and the ends of logs
 explain() {
@@ -87,8 +96,6 @@ python=$root/.venv/bin/python
 pghc() { (cd "$root" && "$python" -m pghc.cluster.kubernetes.manifests "$@") || exit 2; }
 
 check() {
-  refuse_unfit_engine
-  need_docker
   "$root/scripts/venv.sh" lab # returns at once if .venv is complete; that of `make demo` is not
   own
   claim "${log%/*}" PGHC_CACHE
@@ -123,20 +130,6 @@ topology() {
 }
 # kubectl without --namespace means the first region
 choose_region() { k config set-context "kind-$name" --namespace "${names[0]}" >/dev/null; }
-
-room() { # before a cluster is made: memory, disk and inotify
-  local needed=$((700 + ${#names[@]} * 550)) space=$((3500 + ${#names[@]} * 1500)) free disk instances
-  if [ -r /proc/meminfo ]; then free=$(awk '/^MemAvailable/ { print int($2 / 1024) }' /proc/meminfo); else free=$(($(bounded 20 docker info --format '{{.MemTotal}}') / 1048576)); fi
-  [ "$free" -ge $needed ] || fail "$free MB of memory are free, and the cluster needs about $needed MB" \
-    "Close other programs, give Docker Desktop more memory (Settings, Resources), or ask for less: --regions 2 --replicas 0"
-  disk=$(df -Pm "$(bounded 20 docker info --format '{{.DockerRootDir}}')" 2>/dev/null | awk 'NR == 2 { print $4 }') || true
-  [ "${disk:-99999}" -ge $space ] || fail "$disk MB of disk are free where Docker keeps its files, and the cluster needs about $space MB" \
-    "Free some: docker system df shows what takes it."
-  # Every node and every pod watches files. Beyond the limit, nodes do not join and pods end with "too many open files"
-  instances=$(awk '{ print $1 }' /proc/sys/fs/inotify/max_user_instances 2>/dev/null) || true
-  [ "${instances:-512}" -ge 512 ] || fail "Linux allows $instances inotify instances per user, and the cluster needs up to 512" \
-    "sudo sysctl fs.inotify.max_user_instances=512" "To keep the setting after a reboot, put it into a file in /etc/sysctl.d."
-}
 
 choose_node_image() {
   [ ! "$node_image" ] || return 0
@@ -174,7 +167,7 @@ fetch_program() { # fetch_program NAME WHY
 
 get_programs() { # get_programs NODE_IMAGE
   command -v kind >/dev/null || fetch_program kind "kind is not installed" ||
-    fail "kind is not installed, and could not be fetched" "The reason is in the lines above. Or install it: ${download[kind]}"
+    fail "kind is not installed, and could not be fetched" "The reason is in the lines above. Or install it: $(where_to_get kind)"
   choose_kubectl "$1"
 }
 
@@ -192,7 +185,11 @@ only_a_part() {
 }
 
 create() {
-  room
+  local most_replicas
+  most_replicas=$("$python" -c 'import json, sys; print(max(each["replicas"] for each in json.load(sys.stdin)["regions"]))' < "$work/topology.json")
+  check_room ${#names[@]} "${most_replicas:-0}"
+  refuse_if_lacking
+  echo ${#names[@]} "${most_replicas:-0}" > "$work/size"
   choose_node_image
   get_programs "$node_image"
   build_images

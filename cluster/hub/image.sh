@@ -4,6 +4,7 @@
 . "$(dirname "$0")/../common.sh"
 . "$(dirname "$0")/../images/builder.sh"
 need_docker
+need_tools "$@"
 choose_builder
 choose_base
 certificates=$(cat /usr/local/share/ca-certificates/*.crt 2>/dev/null) || true

@@ -2,6 +2,9 @@
 # Start a trial JupyterHub on loopback, with one container per student. Ctrl-C stops the hub and all containers.
 # The students' volumes stay, and so do the hub's password and database. docs/lab/class.md leads on to a real class.
 # Arguments go to jupyterhub.
+. "$(dirname "$0")/../basics.sh"
+[ "$(uname)" = Linux ] || fail "this hub needs Linux, where it can reach the containers' network" "For one student, run the image itself: see README.md."
+need_tools "$@"
 login_variables=() # common.sh removes them from the environment, and only the hub gets them back
 for variable in $(compgen -e); do
   case $variable in OAUTH* | JUPYTERHUB_* | *_CLIENT_ID | *_CLIENT_SECRET) login_variables+=("$variable=${!variable}") ;; esac
@@ -9,7 +12,6 @@ done
 . "$(dirname "$0")/../common.sh"
 export PGHC_HUB_NAME=${PGHC_HUB_NAME:-pghc-class} PGHC_HUB_PORT=${PGHC_HUB_PORT:-8000} PGHC_IMAGE=${PGHC_IMAGE:-pghc-lab}
 [[ $PGHC_HUB_NAME =~ ^[a-z0-9][a-z0-9-]{0,40}$ ]] || fail "the name $PGHC_HUB_NAME must be of a-z, 0-9 and hyphens" "Change PGHC_HUB_NAME."
-[ "$(uname)" = Linux ] || fail "this hub needs Linux, where it can reach the containers' network" "For one student, run the image itself: see README.md."
 state=${XDG_STATE_HOME:-$HOME/.local/state}/pghc-hub/$PGHC_HUB_NAME
 mark=pghc.hub=$PGHC_HUB_NAME
 

@@ -3,6 +3,7 @@
 # Postgres from conda-forge, ZooKeeper's jars and the Python packages are fetched on this machine, with its proxy or mirror, and the
 # build only copies them. Inside a build, only Debian's packages are fetched. Neither a registry nor BuildKit is needed.
 . "$(dirname "$0")/../surroundings.sh"
+need_tools "$@"
 set -euo pipefail
 cd "$(dirname "$0")"
 . ./builder.sh
@@ -26,7 +27,7 @@ wheels() { # wheels DIRECTORY: the pods' locked packages for Debian's Python 3.1
   if cmp -s "$target.txt" "$target.$machine.done"; then return; fi
   say "fetching $(grep -c == "$target.txt") Python packages"
   rm -rf "$target"
-  "$python" -m pip --disable-pip-version-check install --quiet --no-compile --no-deps --target "$target" --requirement "$target.txt" \
+  PIP_USER=0 "$python" -m pip --disable-pip-version-check install --quiet --no-compile --no-deps --target "$target" --requirement "$target.txt" \
     --require-hashes --only-binary :all: --implementation cp --python-version 3.13 \
     --platform "manylinux_2_28_$machine" --platform "manylinux_2_17_$machine" --platform "manylinux2014_$machine"
   mv "$target.txt" "$target.$machine.done"

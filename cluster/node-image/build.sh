@@ -4,6 +4,7 @@
 # Needs root, a Docker engine, Go >= 1.26 and Debian's gcc. Build files: $PGHC_CACHE, outside the tree.
 # `build.sh --programs kind kubectl` only fetches the named programs from conda-forge, which needs none of these. kubectl-1.N is another version.
 . "$(dirname "$0")/../surroundings.sh"
+need_tools "$@"
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

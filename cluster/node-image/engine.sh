@@ -5,7 +5,7 @@
 set -euo pipefail
 state=${PGHC_ENGINE:-/var/lib/pghc-engine}
 
-running() { timeout 20 docker info >/dev/null 2>&1; }
+running() { bounded 20 docker info >/dev/null 2>&1; }
 
 # A machine without CAP_SYS_RESOURCE cannot start privileged containers with an old engine ("unable to apply caps").
 # Then a runtime in front of runc leaves that capability out of what the engine asks for.

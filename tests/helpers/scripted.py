@@ -35,7 +35,7 @@ TOOLS = (
 )
 #: Seconds: for a script, also on a busy machine; for the stand-in of kind, which must take longer.
 WAIT, LONG = 120, 250
-TOOLS += ("printf", "realpath", "sed", "sleep", "sort", "tail", "timeout", "tr", "uname", "wc")
+TOOLS += ("printf", "realpath", "sed", "sha256sum", "sleep", "sort", "tail", "timeout", "tr", "uname", "wc")
 
 
 class Machine:

@@ -93,7 +93,7 @@ def builder(machine: Machine, answers: str) -> Path:
             mkdir -p "$2" ;;
         esac"""
     )
-    machine.links("cmp", "cp", "find", "sha256sum", "xargs")
+    machine.links("cmp", "cp", "find", "xargs")
     machine.has("tar", "cat > /dev/null")
     return asked
 

@@ -160,12 +160,6 @@ def test_too_little_memory_is_noticed_before_anything_is_made(machine: Machine) 
     refused(machine.up(), "900 MB of memory are free", "--regions 2")
 
 
-def test_a_low_inotify_limit_is_noticed_before_anything_is_made(machine: Machine) -> None:
-    machine.has("docker", ENGINE)
-    machine.has_room(inotify=128)
-    refused(machine.up(), "128 inotify instances", "sysctl fs.inotify.max_user_instances=512")
-
-
 def test_a_disk_with_room_for_the_nodes_but_not_for_the_images_is_too_small(machine: Machine) -> None:
     machine.has("docker", ENGINE)
     machine.has("df", "printf 'head\\ndisk 0 0 7000\\n'")
@@ -179,14 +173,6 @@ def test_the_environment_of_the_demo_is_completed_without_the_developers_tools(m
     machine.has_kubectl("exit 1")
     machine.run(script)
     assert set(machine.installs.read_text().split()) == {"lab"}
-
-
-@pytest.mark.parametrize(
-    "script", ["up.sh", "down.sh", "status.sh", "roll.sh", "images/build.sh", "node-image/build.sh"]
-)
-def test_every_script_first_names_what_macos_lacks(machine: Machine, script: str) -> None:
-    (machine.programs / "timeout").unlink()
-    refused(machine.run(script), "bash 5", "brew install bash coreutils")
 
 
 @pytest.mark.parametrize(

@@ -59,6 +59,7 @@ def machine_with(directory, *, kind="", logs="", exited="", pods="", ready_after
     machine.script("cluster/roll.sh", "exit 0")
     machine.python(
         f"""[ "$1" != -c ] || exec {shlex.quote(sys.executable)} -S "$@"
+        [ "$3" != topology ] || echo '{{"regions": [{{"replicas": 2}}]}}'
         case $3 in names) printf 'a\\nb\\n' ;; config) echo '{{"kubeadmConfigPatches": []}}' ;; esac"""
     )
     return machine
