@@ -83,19 +83,22 @@ def _serve_job() -> None:
     """Inside the container, read one job from standard input, run its checks, and print the result."""
     job = msgspec.json.decode(sys.stdin.buffer.readline(), type=_MarkingJob)
     threading.Thread(target=_end_with_input, daemon=True).start()
-    folder = Path(tempfile.mkdtemp())
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
+        result = _mark_in(Path(folder), job)
+    sys.stdout.buffer.write(msgspec.json.encode(result) + b"\n")
+    sys.stdout.flush()
+
+
+def _mark_in(folder: Path, job: _MarkingJob) -> dict[str, object]:
     for name, content in job.files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(content)
-    result: dict[str, object]
     try:
         with redirect_stdout(sys.stderr):
             notebooks = nbformat.from_dict(job.submission), nbformat.from_dict(job.teachers)
-            result = {"outputs": run_checks(*notebooks, folder, job.seconds)}
+            return {"outputs": run_checks(*notebooks, folder, job.seconds)}
     except NotMarked as error:
-        result = {"not_marked": str(error)}
-    sys.stdout.buffer.write(msgspec.json.encode(result) + b"\n")
-    sys.stdout.flush()
+        return {"not_marked": str(error)}
 
 
 def _end_with_input() -> None:
