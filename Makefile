@@ -12,13 +12,16 @@ PROCESSES := 5
 ifeq ($(shell uname -s),Darwin)
 PROCESSES := 2
 endif
-# Further arguments of pytest, such as a folder
+# Further arguments of pytest. A folder or file takes the place of a target's own tests
 TESTS :=
-# The tests of `make test`, by their markers. Of a folder or file in TESTS, it runs the same tests as `make test-all`
-ALL := not slow and not kind
-WHICH := $(if $(filter tests%,$(TESTS)),$(ALL),basic)
-# The processes cannot share the cluster in PGHC_DIR
-PYTEST = env -u PGHC_DIR .venv/bin/python -m pytest --numprocesses $(PROCESSES) --dist loadfile --no-loadscope-reorder
+# Marks, as for pytest's -m. They also take the place of the list of `make test`
+WHICH :=
+# "basic" and "essential" are earlier names of that list, and "slow" is one of "exhaustive"
+GIVEN_MARKS := $(if $(filter basic essential,$(WHICH)),,$(subst slow,exhaustive,$(WHICH)))
+MARKS := $(or $(GIVEN_MARKS),not exhaustive)
+LISTED := $(shell grep -s '^tests/' tests/make_test.txt)
+CHOSEN := $(if $(GIVEN_MARKS)$(filter tests% ./tests% /%.py,$(TESTS)),,$(LISTED)) $(TESTS)
+PYTEST = @scripts/pytest.sh $(PROCESSES)
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -38,10 +41,10 @@ lab: ## The lessons in JupyterLab, with a running cluster; Ctrl-C stops both
 watch: ## The live page in your browser; Ctrl-C stops the page and its cluster
 	@scripts/pghc.sh lab watch
 
-test: check-and-prepare pytest ## The checks and the quick unit tests; then each guarantee and lessons 01 to 04 on real servers
+test: check-and-prepare pytest ## The checks, the unit tests, and on real servers each guarantee and lessons 01 to 04
 
-test-all: check servers ## The checks, and all tests but the slow ones and those on Kubernetes
-	$(PYTEST) -m "$(ALL)" $(TESTS)
+test-all: check servers ## The checks, and all tests but the exhaustive ones and those that need Docker
+	$(PYTEST) "$(MARKS)" $(TESTS)
 
 check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/ruff check .
@@ -50,8 +53,8 @@ check: all ## ruff, mypy --strict, import-linter, and the lessons' kept outputs
 	.venv/bin/lint-imports
 	.venv/bin/python scripts/notebooks.py --check
 
-slow: servers ## The long tests: losses, rare faults, the released lessons, the installed package, the site
-	$(PYTEST) -m "slow and not kind" $(TESTS)
+slow: servers ## The exhaustive tests that need no Docker: rare faults, repetitions and older releases
+	$(PYTEST) exhaustive $(TESTS)
 
 bench: servers ## Measure the writers and the limits of this machine
 	@.venv/bin/pghc bench
@@ -105,14 +108,19 @@ check-and-prepare: all
 check-macos: all
 	.venv/bin/mypy --platform darwin --cache-dir .mypy_cache/darwin
 
-# The tests that WHICH selects, without the checks
+# `make test` without the checks
 .PHONY: pytest
 pytest: servers .venv/.compiled
-	$(PYTEST) -m "$(WHICH)" $(TESTS)
+	$(PYTEST) "$(MARKS)" $(CHOSEN)
+
+# All others, but for the exhaustive ones and those that need Docker
+.PHONY: pytest-rest
+pytest-rest: servers
+	$(PYTEST) "$(MARKS)" --ignore=tests/unit $(addprefix --deselect=,$(LISTED)) $(TESTS)
 
 # In a new .venv, every process of pytest would compile the same modules at the same time. Errors show again in the real run
 .venv/.compiled: | all
-	@.venv/bin/python -m pytest --collect-only -m "$(WHICH)" $(TESTS) >/dev/null 2>&1 || true
+	@.venv/bin/python -m pytest --collect-only $(CHOSEN) >/dev/null 2>&1 || true
 	@touch $@
 
 .PHONY: all

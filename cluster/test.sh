@@ -29,7 +29,7 @@ if [ "${1:-}" = --images ]; then
   exit
 fi
 "$root/scripts/venv.sh" all # up.sh installs no pytest
-if [[ ! "$*" =~ --part=(image|class)_kind ]]; then # these parts need no cluster, and even an idle one takes half a core
+if [[ $* == *tests/kind* || " $*" != *" tests/image"* ]]; then # those of the image need no cluster, and even an idle one takes half a core
   "$here/up.sh" --name "$PGHC_KIND" --keep # `end` removes it, after it has saved the logs
 fi
-cd "$root" && THROWAWAY_CLUSTER=yes .venv/bin/python -m pytest -m kind "$@"
+cd "$root" && THROWAWAY_CLUSTER=yes .venv/bin/python -m pytest -o "testpaths=tests/kind tests/image" "$@"

@@ -23,7 +23,9 @@ from pghc.cluster.probes import probe
 from pghc.errors import PghcError
 from tests.helpers.clusters import embedded, unfork
 
-pytest_plugins = ["tests.parts", "tests.selection", "tests.timing"]
+pytest_plugins = ["tests.durations", "tests.scheduling", "tests.temporary"]
+#: These folders create clusters and images, so they run only if they are named, as cluster/test.sh does.
+collect_ignore = ["image", "kind"]
 
 # Whatever starts the tests may ignore Ctrl-C, as a shell does for what runs in the background; processes inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -109,7 +109,6 @@ def test_causal_writers_are_valid_and_the_numbers_are_those_of_the_saved_history
     expect(part(page, "headline")).to_contain_text("The way of entry")
 
 
-@pytest.mark.slow
 def test_faults_are_drawn_and_repair_all_ends_them(page: Page, cluster: Embedded) -> None:
     repair, label = page.locator('[data-do="heal"]'), page.locator('[data-link="us-east ap-south"]')
     expect(repair).to_be_disabled()  # nothing is broken
@@ -191,7 +190,6 @@ def test_a_run_of_another_program_is_explained_and_a_second_run_is_refused(page:
     expect(part(page, "headline")).to_have_text("The run of broadcast has ended")
 
 
-@pytest.mark.slow
 @pytest.mark.exhaustive("a further state of the live page")
 def test_one_click_replaces_the_running_writer_and_a_second_tab_shows_it(
     chromium: Browser, address: str, page: Page
@@ -276,7 +274,6 @@ def test_a_region_can_be_lost_by_click_and_a_cut_link_offers_to_open_it(chromium
         assert page.locator(".direction button").all_text_contents() == ["Open", "Cut"]
 
 
-@pytest.mark.slow
 @pytest.mark.exhaustive("a further state of the live page")
 def test_nothing_hangs_over_the_edge_and_no_name_is_cut_at_any_width(chromium: Browser, tmp_path: Path) -> None:
     for scheme, widths in (("light", (360, 620, 830, 1280)), ("dark", (390, 720, 900, 2560))):
@@ -597,7 +594,6 @@ def test_after_a_slow_frame_the_page_leaves_time_for_clicks_and_rests_for_two_se
         assert 0 < page.evaluate(rest) <= 2000
 
 
-@pytest.mark.slow
 @pytest.mark.exhaustive("a further state of the live page")
 def test_a_cut_link_holds_entries_back_and_opening_it_lets_them_through(page: Page) -> None:
     run(page, "causal")

@@ -22,7 +22,6 @@ def own_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Embedded]:
         yield backend
 
 
-@pytest.mark.slow
 @pytest.mark.exhaustive("the page only starts the fail-over, which has its own tests")
 def test_a_primary_is_lost_followed_and_rebuilt_by_buttons_while_clients_write(
     chromium: Browser, own_cluster: Embedded

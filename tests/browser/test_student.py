@@ -18,7 +18,7 @@ from pghc.cluster.local.embedded import Embedded
 from tests.helpers.lessons_run import NOTEBOOKS
 from tests.helpers.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]  # the first start of JupyterLab compiles it
+pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles it
 
 WAIT_MS = 120_000
 

@@ -37,7 +37,6 @@ def notebook(*cells: str) -> nbformat.NotebookNode:
     return book
 
 
-@pytest.mark.slow
 def test_the_widget_sees_a_run_of_its_notebook_and_saves_what_the_checker_judges(
     cluster: Embedded, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

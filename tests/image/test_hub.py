@@ -20,7 +20,7 @@ from tests.helpers.submissions import exported_points
 from tests.helpers.waiting import until
 from tests.image.test_marking import make
 
-pytestmark = [pytest.mark.kind, pytest.mark.exhaustive("it installs a hub, and starts a container per student")]
+pytestmark = pytest.mark.exhaustive("it installs a hub, and starts a container per student")
 
 IDLE_SECONDS = 60
 #: Below the ports that the system gives to outgoing connections. The hub takes three.

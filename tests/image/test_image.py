@@ -11,8 +11,6 @@ from tests.helpers.containers import docker, new_name
 from tests.helpers.lessons_run import NOTEBOOKS
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.kind
-
 CONFINED = ("--network", "none", "--user", "54321", "--memory", "2g", "--memory-swap", "2g", "--cap-drop", "all")
 IN_CI = ("01", "04")
 #: Lesson 05 needs Docker.

@@ -9,8 +9,6 @@ from tests.helpers import ROOT
 from tests.helpers.containers import docker
 from tests.helpers.submissions import exported_points, hand_in
 
-pytestmark = pytest.mark.kind
-
 LESSON = "19-overlap"
 RIGHT = "def readers(servers, writers): return servers - writers + 1"
 

@@ -13,7 +13,7 @@ from tests.helpers import ROOT
 from tests.helpers.clusters import free_ports
 from tests.helpers.waiting import until
 
-pytestmark = [pytest.mark.kind, pytest.mark.skipif(not shutil.which("apt-get"), reason="the registry comes from apt")]
+pytestmark = pytest.mark.skipif(not shutil.which("apt-get"), reason="the registry comes from apt")
 
 
 def run(*command, **options):

@@ -15,7 +15,7 @@ from pghc.workload.chains import begin_chain
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if "tests/kind/" in item.path.as_posix():
-            item.add_marker(pytest.mark.timeout(600))
+            item.add_marker(pytest.mark.timeout(900))  # the first test of a lesson waits until it has run
 
 
 @pytest.fixture(scope="module")

@@ -20,7 +20,7 @@ from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests import Images, cut, kind_config, pod, write
 from pghc.cluster.topologies import load
 
-pytestmark = [pytest.mark.kind, pytest.mark.exhaustive("it makes two further kind clusters")]
+pytestmark = pytest.mark.exhaustive("it makes two further kind clusters")
 
 ROOT = Path(__file__).parents[2]
 TOPOLOGY = cut(load(), 2, 1)

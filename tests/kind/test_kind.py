@@ -35,8 +35,6 @@ from tests.helpers.appending import Appending, check_nothing_lost
 from tests.helpers.clusters import now
 from tests.helpers.waiting import RECOVERY, Stalls, until
 
-pytestmark = pytest.mark.kind
-
 ROOT = Path(__file__).parents[2]
 GIVEN = (200, 201)
 

@@ -11,8 +11,6 @@ from pghc import Lab
 from tests.helpers.lessons_run import Lesson, path_of
 from tests.helpers.waiting import eventually
 
-pytestmark = pytest.mark.kind
-
 LESSON = "05-kubernetes"
 REGIONS = ("us-east", "eu-west", "ap-south")
 TALK = ["Seen my cat?", "On our roof.", "Is she safe?", "She is asleep."]

@@ -23,8 +23,6 @@ from tests.helpers.appending import Appending, check_nothing_lost
 from tests.helpers.clusters import now
 from tests.helpers.waiting import RECOVERY, until
 
-pytestmark = pytest.mark.kind
-
 
 @pytest.fixture
 def lossy(running_kind: Kind) -> Iterator[Kind]:

@@ -4,8 +4,6 @@ import pytest
 
 from benchmarks.transfers import trial
 
-pytestmark = pytest.mark.kind
-
 
 @pytest.mark.exhaustive("each run has these faults on the embedded cluster")
 def test_transfers_under_random_faults_happen_once_and_readers_see_right_balances(kind):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -16,17 +15,6 @@ from tests.helpers.lessons_run import Lesson, in_kernel, path_of
 LESSON_SECONDS = 900
 
 
-def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """A lesson also runs on Kubernetes, with the marks in its file's ON_KIND. An exhaustive test must ask for that."""
-    if "lesson" not in metafunc.fixturenames:
-        return
-    places = [pytest.param("embedded")]
-    exhaustive = metafunc.definition.get_closest_marker("exhaustive")
-    if not exhaustive or exhaustive.kwargs.get("also_on_kind"):
-        places.append(pytest.param("kind", marks=[pytest.mark.kind, *metafunc.module.ON_KIND]))
-    metafunc.parametrize("lesson", places, indirect=True, scope="module")
-
-
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if Path(__file__).parent in item.path.parents:
@@ -34,40 +22,31 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 @pytest.fixture(scope="module")
-def embedded_kernel(request: pytest.FixtureRequest) -> Iterator[TestbookNotebookClient]:
-    with opened(request, "running_cluster") as client:
-        yield client
+def lessons_cluster(running_cluster: Backend) -> Backend:
+    return running_cluster
 
 
 @pytest.fixture(scope="module")
-def kind_kernel(request: pytest.FixtureRequest) -> Iterator[TestbookNotebookClient]:
-    with opened(request, "running_kind") as client:
-        yield client
-
-
-@pytest.fixture(scope="module")
-def lesson(request: pytest.FixtureRequest) -> Lesson:
-    """The lesson that the module's LESSON names, run to its end on a healthy cluster."""
-    client = request.getfixturevalue(f"{request.param}_kernel")
-    client.execute()
-    return Lesson(request.module.LESSON, client)
-
-
-@pytest.fixture(scope="module")
-def exercise(request: pytest.FixtureRequest, embedded_kernel: TestbookNotebookClient) -> Lesson:
-    """The same lesson in the same kernel. If it has not run, its first cell of code is enough to check answers."""
-    if not embedded_kernel.code_cells_executed:
-        first = next(number for number, cell in enumerate(embedded_kernel.cells) if cell.cell_type == "code")
-        embedded_kernel.execute_cell(first)
-    return Lesson(request.module.LESSON, embedded_kernel)
-
-
-@contextmanager
-def opened(request: pytest.FixtureRequest, cluster_fixture: str) -> Iterator[TestbookNotebookClient]:
+def kernel(request, lessons_cluster, tmp_path_factory) -> Iterator[TestbookNotebookClient]:
     name: str = request.module.LESSON
-    backend: Backend = request.getfixturevalue(cluster_fixture)
-    if not backend.status().healthy:
-        backend.up()
-    workplace = request.getfixturevalue("tmp_path_factory").mktemp(name)  # a lesson may write a file
-    with in_kernel(path_of(name), workplace, backend) as client:
+    if not lessons_cluster.status().healthy:
+        lessons_cluster.up()
+    workplace = tmp_path_factory.mktemp(name)  # a lesson may write a file
+    with in_kernel(path_of(name), workplace, lessons_cluster) as client:
         yield client
+
+
+@pytest.fixture(scope="module")
+def lesson(request: pytest.FixtureRequest, kernel: TestbookNotebookClient) -> Lesson:
+    """The lesson that the module's LESSON names, run to its end on a healthy cluster."""
+    kernel.execute()
+    return Lesson(request.module.LESSON, kernel)
+
+
+@pytest.fixture(scope="module")
+def exercise(request: pytest.FixtureRequest, kernel: TestbookNotebookClient) -> Lesson:
+    """The same lesson in the same kernel. If it has not run, its first cell of code is enough to check answers."""
+    if not kernel.code_cells_executed:
+        first = next(number for number, cell in enumerate(kernel.cells) if cell.cell_type == "code")
+        kernel.execute_cell(first)
+    return Lesson(request.module.LESSON, kernel)

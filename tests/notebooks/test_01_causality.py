@@ -3,10 +3,8 @@
 import pytest
 
 LESSON = "01-causality"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
-@pytest.mark.make_test
 def test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter(lesson):
     assert "At first, Carol sees:   Has anybody" in lesson.shows("calm")
     assert "Every region saw the writes in the same order" in lesson.shows("calm")
@@ -16,7 +14,6 @@ def test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_fil
     assert "At first, Carol sees:   Has anybody seen my cat? / She is asleep" in lesson.shows("filtered")
 
 
-@pytest.mark.make_test
 def test_the_first_cell_draws_the_regions(lesson):
     assert lesson.has_figure("setup")
     assert "us-east to eu-west takes 40 ms" in lesson.shows("setup")
@@ -30,7 +27,6 @@ def test_each_experiment_shows_the_same_after_the_end_of_the_lesson(lesson):
     test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter(lesson)
 
 
-@pytest.mark.make_test
 def test_a_click_is_a_prediction(lesson):
     lesson.run("guess_first._answered({'new': 'question'})")
     assert lesson.value("guess_first.compare(first).right") is False
@@ -39,40 +35,3 @@ def test_a_click_is_a_prediction(lesson):
 @pytest.mark.exhaustive("the change that the lesson invites")
 def test_a_link_that_is_quicker_than_bob_keeps_the_order(lesson):
     assert "It was: question" in lesson.variant("slow", "4000", "500")
-
-
-BY_DEPTH = """
-def visible(comments, parent=None):
-    children = [each["id"] for each in reversed(comments) if each["reply_to"] == parent]
-    return [shown for child in children for shown in [child, *visible(comments, child)]]
-"""
-
-
-def test_the_model_solution_and_a_tree_with_the_newest_first_are_green(exercise):
-    assert exercise.answer("visible", exercise.solution("visible")).startswith("GREEN")
-    assert exercise.answer("visible", BY_DEPTH).startswith("GREEN")
-
-
-@pytest.mark.parametrize(
-    ("part", "instead", "because"),
-    [
-        (
-            'comment["reply_to"] in shown',
-            'comment["reply_to"] in [c["id"] for c in comments]',
-            "above 'question', which",
-        ),
-        ("                more = True", "                more = False", "You hide"),
-        ("return shown", "return comments", "other than a list of ids"),
-    ],
-)
-def test_a_typical_mistake_is_red_for_its_reason(exercise, part, instead, because):
-    said = exercise.mistake("visible", part, instead)
-    assert said.startswith("RED")
-    assert because in said
-
-
-def test_a_check_shows_only_some_displays_of_an_answer(exercise):
-    for _ in range(2):
-        said = exercise.answer("visible", "def visible(comments):\n    display(*['debug'] * 100)")
-        assert said.count("'debug'") == 20
-        assert "hides the lines in between" in said

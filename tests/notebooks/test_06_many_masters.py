@@ -10,7 +10,6 @@ from tests.helpers.lessons_run import Lesson
 FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
 
 LESSON = "06-many-masters"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: By cell, what the three regions show in the end, with plain replication and in order.
 ENDS = {

@@ -5,7 +5,6 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "07-lost-replies"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Every attempt creates a node, and only the first node of each request counts
 FIRST_NODE_COUNTS = """
@@ -191,7 +190,7 @@ def test_a_sequencer_in_python_variables_is_red(lesson: Lesson) -> None:
     assert "changes nothing in ZooKeeper" in lesson.answer("take-number", IN_MEMORY)
 
 
-@pytest.mark.exhaustive("an older release", also_on_kind=True)
+@pytest.mark.exhaustive("an older release")
 def test_the_check_of_the_released_lesson_also_retries_an_old_request(lesson: Lesson) -> None:
     lesson.run(FIRST_NODE_COUNTS)
     lesson.run("""

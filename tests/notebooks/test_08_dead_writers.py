@@ -7,7 +7,6 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "08-dead-writers"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 INSERT = 'primaries[owner].execute("insert into chain values (%s, %s, %s) on conflict do nothing", entry)'
 

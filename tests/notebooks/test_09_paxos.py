@@ -7,7 +7,6 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "09-paxos"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
 def choosing(expression: str) -> str:

@@ -6,7 +6,6 @@ from pghc.lab.checks.capstone import SKIP_COPIES
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "10-capstone"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Without a transaction: each writer records the request of an entry before it inserts the row
 HELPING = """
@@ -99,7 +98,7 @@ def test_the_model_solution_is_green(lesson: Lesson) -> None:
     assert said.startswith("GREEN"), said
 
 
-@pytest.mark.exhaustive("a further right answer", also_on_kind=True)
+@pytest.mark.exhaustive("a further right answer")
 def test_a_writer_that_needs_no_transaction_is_green(lesson: Lesson) -> None:
     said = lesson.answer("append", HELPING)
     assert said.startswith("GREEN"), said
@@ -111,7 +110,6 @@ def test_the_first_try_is_red_and_its_fork_is_drawn(lesson: Lesson) -> None:
     assert "Your run: The chain forks" in said
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "stage", "complaint"),
     [

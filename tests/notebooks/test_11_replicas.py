@@ -7,7 +7,6 @@ import pytest
 from tests.helpers.lessons_run import Lesson
 
 LESSON = "11-replicas"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 ONE_QUERY = '''
 def read(page, replicas, primary, seen):

@@ -9,7 +9,6 @@ from tests.helpers.lessons_run import Lesson
 FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
 
 LESSON = "12-clocks"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 COUNTERS = """
 from collections import Counter
@@ -97,7 +96,6 @@ with lab.database(STAMP + HOLD_BACK) as db, ThreadPoolExecutor(6) as pool:
 """
 
 
-@pytest.mark.slow
 def test_with_concurrent_clients_no_page_lacks_a_cause_and_the_clock_counts_every_write(lesson: Lesson) -> None:
     lesson.run(CHAT)
     assert lesson.value("orphans") == [0] * 360

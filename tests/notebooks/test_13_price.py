@@ -5,7 +5,6 @@ import re
 import pytest
 
 LESSON = "13-price"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Keeps retries out of the log, and lets a primary key decide between two deliverers.
 BY_TRANSACTION_AND_KEY = """

@@ -10,7 +10,6 @@ from tests.helpers.waiting import until
 FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
 
 LESSON = "14-lost-disks"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 ONE_NODE_PER_PAYER = """
 def pay(connection, zk, payer):

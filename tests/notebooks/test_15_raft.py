@@ -10,7 +10,6 @@ from tests.helpers.lessons_run import Lesson
 FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
 
 LESSON = "15-raft"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 #: Right answers that differ from the model solutions. The last one commits more than Raft does, and safely.
 OTHERS = {
@@ -132,7 +131,7 @@ def test_a_typical_wrong_rule_is_red(lesson: Lesson, exercise_name: str, part: s
     assert ("Your run:" in result) == (said == LOST)
 
 
-@pytest.mark.exhaustive("unit tests check the model solutions in each run", also_on_kind=True)
+@pytest.mark.exhaustive("unit tests check the model solutions in each run")
 def test_other_right_rules_are_green_and_run_in_the_servers(lesson: Lesson) -> None:
     for name, code in OTHERS.items():
         said = lesson.answer(name, code)

@@ -6,7 +6,6 @@ from tests.helpers.lessons_run import Lesson
 from tests.helpers.raft_mistakes import PINGS
 
 LESSON = "16-simulation"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 
 def test_only_the_simulation_catches_a_forgotten_vote(lesson: Lesson) -> None:

@@ -9,7 +9,6 @@ from tests.helpers.lessons_run import Lesson
 FURTHER = pytest.mark.exhaustive("a further wrong answer, whose check takes seconds")
 
 LESSON = "18-two-phase-commit"
-ON_KIND = [pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")]
 
 CREATE = "zk.create(path, proposal.encode())"
 PROPOSE = 'zk.create(f"/{transaction_id}", b"abort")'

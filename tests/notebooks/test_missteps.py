@@ -92,7 +92,6 @@ def test_an_interrupted_run_leaves_no_client_behind_and_the_next_cell_works(kern
     assert kernel.run("lab.append('us-east'); lab.settle(); lab.verify().valid") == "True"
 
 
-@pytest.mark.slow
 def test_an_interrupted_fault_is_healed(kernels: list[Kernel], cluster: Embedded) -> None:
     running = kernels[0].begin(AMID_A_FAULT)
     assert kernels[0].interrupt(running, once="hurt").startswith("KeyboardInterrupt")
@@ -131,7 +130,6 @@ def test_without_its_cluster_a_lesson_says_what_to_do_and_its_first_cell_does_it
     cluster.up()
 
 
-@pytest.mark.slow
 def test_cells_run_twice_and_a_first_cell_in_the_middle_begin_anew(kernels: list[Kernel]) -> None:
     for _ in range(2):
         assert kernels[0].run("run = lab.run('naive', clients=1, seconds=3); run.verdict.valid") == "False"

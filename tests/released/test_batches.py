@@ -95,7 +95,6 @@ def test_the_released_writer_fills_a_batch_after_a_fault_without_waiting_for_eac
     assert fault == "killed" or acknowledged >= 62
 
 
-@pytest.mark.slow
 def test_transfers_of_batches_and_the_released_writer_happen_once_under_random_faults(cluster, files_of):
     done = trial(cluster, seed=2, batches=True, released=files_of(RELEASE))
     assert not done.complaints, done

@@ -10,7 +10,6 @@ from tests.helpers.release import environment
 from tests.released import checkers
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "version", ["today", pytest.param("5e271eb", marks=pytest.mark.exhaustive("it runs only released code"))]
 )

@@ -21,7 +21,6 @@ from tests.helpers.release import environment, examples, older_releases_are_exha
 from tests.helpers.waiting import until
 
 pytestmark = [
-    pytest.mark.slow,
     older_releases_are_exhaustive,
     pytest.mark.timeout(900),  # a test may include the set-up
 ]

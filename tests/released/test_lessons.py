@@ -19,7 +19,7 @@ from tests.helpers.release import NEWEST, RELEASES
 pytestmark = pytest.mark.timeout(900)
 
 #: These lessons need Kubernetes.
-ON_KIND = ("15-kubernetes", "16-kubernetes", "05-kubernetes")
+NEED_KIND = ("15-kubernetes", "16-kubernetes", "05-kubernetes")
 #: Exercises that these releases' lessons no longer have. Their solutions are there for readers with older copies.
 REPLACED = dict.fromkeys(("5e271eb", "dea548e", "c40578d"), ("05-common", "06-anomaly"))
 REPLACED["c38fe18"] = ("05-common", "05-early", "06-anomaly", "14-truncate")
@@ -53,26 +53,24 @@ def code_of_lessons(files: dict[Path, bytes]) -> dict[Path, tuple[str, ...]]:
     return code
 
 
-def lessons() -> Iterator[object]:
+def lessons(*, on_kind: bool) -> Iterator[object]:
     """Each distinct lesson once, from the newest release that has it. tests/notebooks and tests/kind play today's."""
     played = set(code_of_lessons(todays_files()).values())
     for release in RELEASES:
         files = files_in(release)
         if not files:  # one test says that the commit is missing
-            yield pytest.param(release, Path(), None, marks=pytest.mark.slow, id=release)
+            yield pytest.param(release, Path(), id=release)
         for file, code in code_of_lessons(files).items():
-            if code not in played:
+            if code not in played and file.name.startswith(NEED_KIND) == on_kind:
                 played.add(code)
                 yield case_of(release, file)
 
 
 def case_of(release: str, file: Path) -> object:
-    on_kind = file.name.startswith(ON_KIND)
-    marks = [pytest.mark.kind if on_kind else pytest.mark.slow]
+    marks = []
     if (release, file.stem) != (NEWEST, "04-total-order"):
         marks.append(pytest.mark.exhaustive("each run has the newest release's lesson 04, which builds on 01 to 03"))
-    backend = "running_kind" if on_kind else "running_cluster"
-    return pytest.param(release, file, backend, marks=marks, id=f"{release}-{file.stem}")
+    return pytest.param(release, file, marks=marks, id=f"{release}-{file.stem}")
 
 
 def test_a_lesson_is_distinct_if_its_code_or_its_solution_differs_but_not_if_its_text_does():
@@ -86,22 +84,19 @@ def test_a_lesson_is_distinct_if_its_code_or_its_solution_differs_but_not_if_its
     assert code(solution=b"answer = 2") != code()
 
 
-@pytest.fixture
-def named_cluster(release, backend, files_of, request):
-    files_of(release)  # skips the test if the commit is missing
-    cluster = request.getfixturevalue(backend)
+@pytest.mark.parametrize(("release", "file"), [*lessons(on_kind=False)])
+def test_a_released_lesson_runs_to_its_end_and_accepts_its_solutions(release, file, files_of, running_cluster):
+    play(release, file, files_of, running_cluster)
+
+
+def play(release, file, files_of, cluster):
+    notebook = files_of(release) / file  # skips the test if the commit is missing
     cluster.up()
-    return cluster
-
-
-@pytest.mark.parametrize(("release", "file", "backend"), [*lessons()])
-def test_a_released_lesson_runs_to_its_end_and_accepts_its_solutions(release, file, files_of, named_cluster):
-    notebook = files_of(release) / file
     number = file.name[:2]
     solutions = sorted(files_of(release).glob(f"notebooks/solutions/{number}*.py"))
     solutions = [each for each in solutions if each.stem not in REPLACED.get(release, ())]
     assert solutions
-    with in_kernel(notebook, notebook.parent, named_cluster) as lesson:
+    with in_kernel(notebook, notebook.parent, cluster) as lesson:
         lesson.execute()  # fails at the first cell that does
         for solution in solutions:
             lesson.inject(solution.read_text(), pop=True)

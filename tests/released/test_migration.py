@@ -34,7 +34,6 @@ def valid_part(rows: list[list]) -> list[list]:
     return list(takewhile(lambda row: tuple(row) == next(expected), rows))
 
 
-@pytest.mark.slow
 def test_the_longest_valid_chain_is_carried_over_with_its_requests(tmp_path: Path) -> None:
     tree, directory = tmp_path / "code", tmp_path / "cluster"
     tree.mkdir()

@@ -355,7 +355,7 @@ def test_a_position_that_only_the_log_still_has_is_worth_a_retry(
 # Errors
 
 
-@pytest.mark.parametrize("writer", ["causal", pytest.param("broadcast", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("writer", ["causal", "broadcast"])
 def test_without_a_quorum_appends_are_refused_for_certain_and_reads_go_on(
     cluster: Embedded, urls: dict[str, str], client: httpx.Client, writer: str
 ) -> None:

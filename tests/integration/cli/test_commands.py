@@ -184,6 +184,7 @@ def test_an_append_without_its_primary_says_whether_it_may_have_happened(
     assert len(rows(pghc("tail", "--region", "us-east", "--json"))) == 1
 
 
+@pytest.mark.timing
 def test_the_timeout_of_an_append_covers_the_whole_command(pghc: Pghc, cluster: Embedded) -> None:
     # The timeout begins after the imports, which take many seconds on a busy machine
     program = "import pghc.cli.commands; print(flush=True); pghc.cli.main()"
@@ -370,6 +371,7 @@ def test_a_run_does_not_continue_a_chain_that_is_half_begun_until_up_has_repaire
     assert "Valid" in pghc("run", "--clients", "1", "--seconds", "1", "--continue")
 
 
+@pytest.mark.timing
 def test_what_would_use_a_chain_that_is_in_use_is_refused_at_once_and_told_by_whom(
     pghc: Pghc, cluster: Embedded
 ) -> None:
@@ -499,11 +501,9 @@ def test_a_history_that_is_none_is_refused_by_line(nowhere: Pghc, tmp_path: Path
 
 
 def test_a_history_that_cannot_be_written_is_refused_before_the_run(on_any_chain: Pghc, tmp_path: Path) -> None:
-    begin = time.monotonic()
     assert "cannot be written" in on_any_chain.fails(
-        "run", "--seconds", "30", "--history", str(tmp_path / "no" / "h.jsonl")
+        "run", "--seconds", "900", "--history", str(tmp_path / "no" / "h.jsonl")
     )
-    assert time.monotonic() - begin < 15
 
 
 def test_a_run_refuses_a_patience_outside_its_limits(running_cluster: Embedded) -> None:
@@ -593,7 +593,6 @@ def test_an_exercise_leaves_no_directory_behind_but_the_one_of_the_histories(
     assert list(path.parent.iterdir()) == [path]
 
 
-@pytest.mark.slow
 def test_the_commands_of_the_manual_do_what_it_says(tmp_path: Path) -> None:
     pghc = Pghc(tmp_path / "manual")
     lines = [

@@ -166,7 +166,6 @@ def test_a_server_whose_replacement_is_interrupted_twice_is_back_after_up_and_no
         check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(120 * MOMENTS + 120)
 @pytest.mark.parametrize("command", ["up", pytest.param(LAB, marks=pytest.mark.exhaustive("a further interrupt"))])
 def test_a_command_with_a_cluster_of_its_own_that_is_interrupted_twice_leaves_no_cluster(

@@ -20,8 +20,6 @@ from pghc.cluster.local.embedded import Embedded
 from tests.helpers.clusters import free_ports
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.slow
-
 TURNED_ON = 'c.ServerApp.jpserver_extensions = {"pghc": True}'
 TOKEN = "only-for-this-test"
 

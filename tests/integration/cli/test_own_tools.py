@@ -92,7 +92,6 @@ def test_random_faults_are_named_and_healed(pghc, cluster):
     assert all(each.state == "open" for each in cluster.links())
 
 
-@pytest.mark.slow
 def test_ctrl_c_heals_random_faults(pghc, cluster):
     with subprocess.Popen([*PGHC, "fault", "random", "--seconds", "600"], stdout=subprocess.PIPE, text=True) as faults:
         assert any(" kill " in line for line in faults.stdout)

@@ -98,6 +98,7 @@ def test_rows_of_an_ended_chain_do_not_come_to_a_region_that_is_made_anew(lossy:
     check_nothing_lost(lossy, [*rows, *append_everywhere(lossy)])
 
 
+@pytest.mark.timing
 def test_who_waits_for_a_lost_primary_to_begin_a_chain_does_not_hold_up_who_replaces_it(lossy: Embedded) -> None:
     region = lossy.topology.names[1]
     append_everywhere(lossy)

@@ -30,8 +30,6 @@ from tests.helpers.clusters import now
 from tests.helpers.replacing import EXACT, data_of, followers
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("writer", EXACT)
 def test_a_primary_that_is_lost_under_load_is_followed_and_no_acknowledged_append_is_lost(

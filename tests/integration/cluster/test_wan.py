@@ -100,6 +100,7 @@ def near(seconds: float) -> object:
 
 
 @pytest.mark.parametrize(("there", "back"), [(40, 40), (95, 95), (20, 100), (100, 20), (3, 3)])
+@pytest.mark.timing
 def test_a_round_trip_takes_both_directions_delays_within_five_percent(there: float, back: float) -> None:
     async def scenario() -> None:
         async with world(two_regions(there, back)) as here:
@@ -111,6 +112,7 @@ def test_a_round_trip_takes_both_directions_delays_within_five_percent(there: fl
     run(scenario)
 
 
+@pytest.mark.timing
 def test_opening_a_connection_costs_a_round_trip_of_its_own() -> None:
     async def scenario() -> None:
         async with world(two_regions(50, 50)) as here:

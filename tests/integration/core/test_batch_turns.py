@@ -13,8 +13,6 @@ from pghc.core._guards.owners import OWNS, statement_to_own
 from pghc.lab.database import Database
 from tests.helpers.ordered import end, one_batch
 
-pytestmark = pytest.mark.thorough
-
 US = "us-east"
 SCHEMA = """
 create table note (says text primary key default current_setting('app.in_default'));

@@ -21,8 +21,6 @@ from pghc.lab.database import Database
 from tests.helpers.ordered import catch_up, end, everywhere, one_batch
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.thorough
-
 US, EU, AP = "us-east", "eu-west", "ap-south"
 PATIENT = {"timeout": 120, "patience": 60, "idle_timeout": 60}
 SCHEMA = """
@@ -94,7 +92,6 @@ def no_number_is_empty(db):
 # Batches
 
 
-@pytest.mark.make_test
 def test_waiting_callers_take_their_numbers_in_one_request_and_commit_one_by_one(db, writer, connections):
     numbers = [each.result() for each in one_batch(writer, [end] * 70)]
     assert numbers == list(range(numbers[0], numbers[0] + 70))
@@ -206,6 +203,7 @@ def test_a_block_that_pauses_beyond_its_idle_timeout_loses_its_turn(db, writer, 
     assert notes(db) == ["next"]
 
 
+@pytest.mark.timing
 def test_a_block_that_never_returns_loses_its_turn_at_its_deadline_and_a_later_caller_has_its_own(db, writer):
     hasty = replace(writer, timeout=4)
     with ThreadPoolExecutor() as pool, pytest.raises(NotCommitted), hasty.transaction() as connection:  # noqa: PT012
@@ -287,6 +285,7 @@ def test_callers_who_each_have_less_time_than_patience_get_past_a_dead_writer(db
         assert list(pool.map(retry, [0, 0.9])) == [1, 1]
 
 
+@pytest.mark.timing
 def test_overload_is_refused_in_line_and_the_others_have_time_to_commit(db, writer):
     def client(_):
         while time.monotonic() < finish:

@@ -30,8 +30,6 @@ from tests.helpers import ROOT
 from tests.helpers.clusters import free_ports
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.slow
-
 US, EU, AP = "us-east", "eu-west", "ap-south"
 _, SQLALCHEMY, _, _, KEYS = re.findall(
     r"^```\w+\n(.*?)^```", (ROOT / "docs/core/services.md").read_text(), re.MULTILINE | re.DOTALL

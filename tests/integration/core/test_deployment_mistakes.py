@@ -18,7 +18,6 @@ from pghc.core.connections import insert
 from pghc.lab.database import Database
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.thorough
 both_writers = pytest.mark.usefixtures("writer_class")
 
 US, EU, AP = "us-east", "eu-west", "ap-south"

@@ -13,8 +13,6 @@ from pghc.core import change_schema, check_setup
 from tests.helpers import ROOT
 from tests.helpers.own_servers import EU, everywhere, is_unchanged
 
-pytestmark = pytest.mark.slow
-
 DJANGO_PROJECT = """
 import sys, django, psycopg
 from django.conf import settings
@@ -167,13 +165,11 @@ def project(servers, operator):
     return project
 
 
-@pytest.mark.django
 def test_the_manual_and_the_module_for_django_have_the_same_transaction():
     without_types = re.sub(r": (Writer|bool|dict\[str, Any\])| -> [^:]+|  # type: .*", "", DJANGO_MODULE)
     assert ORDERED_RECIPE[ORDERED_RECIPE.index("class ") :] in without_types
 
 
-@pytest.mark.django
 def test_the_recipe_migrates_a_new_django_project_with_its_data_and_content_types(project, operator):
     [(_, title, bought)] = everywhere(operator, "select code, title, bought::text from library_volume")
     assert (title, bought) == ("Untitled", "2024-03-01")
@@ -195,7 +191,6 @@ def schema_of(servers, port, database):
     return [line for line in done.stdout.splitlines() if not re.match(r"\\|--|$| +(START WITH|INCREMENT BY) ", line)]
 
 
-@pytest.mark.django
 def test_the_recipe_gives_the_schema_rows_and_permissions_of_manage_py(project, servers, operator, stack):
     def manage_py():
         done = project.run(MANAGE_PY)
@@ -227,7 +222,6 @@ def test_the_recipe_gives_the_schema_rows_and_permissions_of_manage_py(project, 
         assert everywhere(operator, in_order) == reference.execute(in_order).fetchall() != []
 
 
-@pytest.mark.django
 def test_a_newer_django_gets_a_warning_before_anything_changes(project, operator):
     entries = "select count(*) from chain"
     before = operator.run(EU, entries)[0][0]
@@ -255,7 +249,6 @@ def test_django_migrations_that_cannot_run_are_refused_and_change_nothing(projec
     assert is_unchanged(operator)
 
 
-@pytest.mark.django
 def test_a_django_migration_that_stops_midway_continues_without_repeating_a_part(project, operator):
     start = 'migrations.AddField("Volume", "price", models.IntegerField(default=5)), migrations.RunPython(to_cents)'
     ddl = "'alter table library_volume alter price type int using price + 1'"
@@ -350,7 +343,6 @@ with writer.transaction() as db:
 WITH_BATCHES = "writer = BatchWriter(writer.sequencer, 'eu-west', connect, local=[], timeout=200, idle_timeout=200)\n"
 
 
-@pytest.mark.django
 @pytest.mark.parametrize(
     ("recipe", "connections"),
     [(ORDERED_RECIPE + WITH_BATCHES, 1), (ORDERED_RECIPE, 4), (RELEASED_RECIPE, 4)],

@@ -5,7 +5,6 @@ import pytest
 from benchmarks.transfers import trial
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "seed",

@@ -23,7 +23,6 @@ from pghc.lab.database import Database
 from tests.helpers.ordered import catch_up, end, everywhere
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.thorough
 both_writers = pytest.mark.usefixtures("writer_class")
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
@@ -85,7 +84,6 @@ def no_number_is_empty(db, region):
 
 
 @both_writers
-@pytest.mark.make_test
 def test_concurrent_transactions_of_all_regions_each_see_all_earlier_ones(db):
     writers = [db.writer(region, timeout=120, patience=30) for region in db.regions] * 8
     with ThreadPoolExecutor(9) as pool:
@@ -96,7 +94,6 @@ def test_concurrent_transactions_of_all_regions_each_see_all_earlier_ones(db):
 
 
 @both_writers
-@pytest.mark.make_test
 def test_the_entry_is_written_before_the_block_and_commits_only_with_it(db):
     writer = db.writer(US)
     with writer.transaction() as connection:
@@ -105,7 +102,6 @@ def test_the_entry_is_written_before_the_block_and_commits_only_with_it(db):
 
 
 @both_writers
-@pytest.mark.make_test
 def test_a_region_and_its_replicas_hold_a_transaction_until_the_one_before_it_has_arrived(db):
     before = end(db[AP])
     with db.hold(US, AP):
@@ -201,7 +197,6 @@ def test_a_nested_transaction_is_refused(db):
 
 
 @both_writers
-@pytest.mark.make_test
 def test_the_number_of_a_dead_writer_is_filled_in_the_name_of_its_primary(db):
     number = db.writer(AP).sequencer.take(AP)
     note(db.writer(US), "after the dead")
@@ -259,7 +254,6 @@ def test_a_slow_transaction_keeps_its_number_although_another_region_tries_to_fi
 
 
 @both_writers
-@pytest.mark.make_test
 def test_a_writer_that_pauses_in_its_transaction_is_overtaken_and_commits_nothing(db):
     def pause(_):
         meanwhile(db.writer(US, timeout=60), "during the pause")
@@ -316,7 +310,6 @@ def test_an_endless_statement_ends_with_the_time_out_and_frees_the_number(db):
 
 
 @both_writers
-@pytest.mark.make_test
 def test_a_lost_reply_of_zookeeper_leaves_no_gap_and_runs_the_block_once(db, monkeypatch):
     writer = db.writer(US)
     zookeeper = writer.sequencer.zookeeper
@@ -355,7 +348,6 @@ def commit_held(db, disturb):
 
 
 @both_writers
-@pytest.mark.make_test
 def test_a_commit_without_an_answer_may_have_happened(db):
     def cut(descriptor):
         with socket.fromfd(descriptor, socket.AF_INET, socket.SOCK_STREAM) as line:
@@ -578,7 +570,6 @@ def test_the_verifier_names_the_first_wrong_one_of_the_last_entries(drafts, monk
 
 
 @pytest.mark.parametrize("damaged", range(3))
-@pytest.mark.make_test
 def test_the_verifier_finds_damage_on_each_server_although_their_last_entries_agree(drafts, damaged):
     for connection in drafts:
         rewrite(connection, "abcab")
@@ -591,7 +582,6 @@ def test_the_verifier_finds_damage_on_each_server_although_their_last_entries_ag
     ("chains", "fork"),
     [(("abc", "abcab", ""), None), (("ab", "abcab", "abcbb"), 4), (("b", "abc", "abc"), 1), (("abc", "abb", "a"), 3)],
 )
-@pytest.mark.make_test
 def test_the_verifier_accepts_a_region_that_lags_and_finds_where_regions_fork(drafts, chains, fork):
     for connection, nodes in zip(drafts, chains, strict=True):
         rewrite(connection, nodes)

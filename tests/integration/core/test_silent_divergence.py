@@ -10,8 +10,6 @@ from pghc.core._guards.tables import WRITTEN
 from pghc.errors import BadInput
 from pghc.lab.database import Database
 
-pytestmark = pytest.mark.slow
-
 US = "us-east"
 SCHEMA = """
 create table pair (id int primary key, other int references pair deferrable initially deferred);

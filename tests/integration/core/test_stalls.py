@@ -215,6 +215,7 @@ def test_a_caller_that_is_cancelled_in_line_or_in_its_function_never_commits(db)
     assert everywhere(db, "table note") == [[]] * 3
 
 
+@pytest.mark.timing
 def test_waiting_callers_hold_no_thread_of_the_loop_and_time_out_together(db):
     async def main():
         callers = asyncio.gather(*(writer.run(end) for _ in range(100)), return_exceptions=True)

@@ -71,7 +71,6 @@ def test_a_wrong_schema_is_named_with_its_line(tmp_path, temporary):
     assert list(temporary.iterdir()) == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "number", [signal.SIGINT, pytest.param(signal.SIGKILL, marks=pytest.mark.exhaustive("a further signal"))]
 )
@@ -97,7 +96,6 @@ def test_the_server_ends_with_the_command(tmp_path, temporary, number):
     until("nothing is left", lambda: not any(map(lives, servers)) and not any(temporary.iterdir()), 100)
 
 
-@pytest.mark.slow
 def test_the_example_of_the_manual_is_true():
     exec(re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)[0], names := {})  # noqa: S102
     names["test_booking_needs_order"]()

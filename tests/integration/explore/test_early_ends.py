@@ -79,7 +79,6 @@ def test_a_signal_during_the_migration_gives_a_report(tmp_path, temporary):
     assert "Not tested, so not placed: a, b" in out.read_text()
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")
 def test_a_crash_of_the_server_gives_the_report_and_then_the_error(tmp_path, temporary):
     crash_later = "if [ $CLIENT = 2 ]; then curl -s localhost:$PORT/crash; else curl -s localhost:$PORT/note; fi"

@@ -54,6 +54,7 @@ def test_a_paused_postgres_hangs_and_is_accessible_after_the_block(cluster: Embe
     assert query(cluster, "us-east", "us-east-primary", PATIENCE) < PATIENCE
 
 
+@pytest.mark.timing
 def test_zookeepers_majority_goes_on_without_its_leader_and_takes_it_back(cluster: Embedded) -> None:
     first = leader(cluster)
     others = [name for name in cluster.topology.names if name != first.region]
@@ -121,7 +122,6 @@ def test_a_slow_link_slows_one_direction(cluster: Embedded) -> None:
     assert query(cluster, "us-east", "eu-west-primary", PATIENCE) >= usual / 1000 * 0.99
 
 
-@pytest.mark.slow
 @pytest.mark.exhaustive("a rare fault")
 def test_replication_logs_in_again_over_a_link_that_takes_six_seconds(cluster: Embedded) -> None:
     receiver = "select max(pid) from pg_stat_subscription where subname = 'from_us_east' and received_lsn is not null"
@@ -135,7 +135,6 @@ def test_replication_logs_in_again_over_a_link_that_takes_six_seconds(cluster: E
             until("ap-south receives again", lambda: value(primary, receiver), 3 * PATIENCE)
 
 
-@pytest.mark.slow
 def test_the_time_of_a_run_is_that_of_all_lives_of_a_client_that_was_killed(cluster: Embedded) -> None:
     def kill_them(crew: Crew) -> None:
         crew.wait(3)

@@ -7,7 +7,6 @@ import pytest
 from pghc.cluster import Backend
 from pghc.faults.trials import trial
 
-pytestmark = pytest.mark.slow
 SECONDS = 12.0
 
 

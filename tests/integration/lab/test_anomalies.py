@@ -20,8 +20,6 @@ from tests.helpers import ROOT
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.thorough
-
 PAGE = (ROOT / "docs/explore/anomalies.md").read_text()
 EXPERIMENTS = {
     title: (script, results)
@@ -155,7 +153,6 @@ def test_the_writer_keeps_the_regions_equal(cluster, title):
 IN_EACH_RUN = ["An answer before its question", "A lost update"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("title", exhaustive_except(EXPERIMENTS, IN_EACH_RUN, "a further variant of explore"))
 def test_explore_agrees_with_the_table_and_its_story_can_be_replayed(cluster, title):
     schema, transactions = as_input(title)

@@ -314,7 +314,6 @@ def test_a_database_without_a_claim_may_be_another_machines_unless_the_cluster_i
     assert not lifecycle._is_leftover(of_a_process, is_local=True)
 
 
-@pytest.mark.slow
 def test_no_more_databases_are_created_than_leave_the_lab_its_workers(cluster):
     with ExitStack() as stack:
         three = [stack.enter_context(Database(cluster)) for _ in range(3)]
@@ -340,7 +339,6 @@ def test_a_database_waits_for_room_while_other_programs_have_it(cluster, db, mon
         waiting.result(timeout=100).close()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("lost", [f"{EU}-primary", pytest.param(EU, marks=pytest.mark.exhaustive("a larger loss"))])
 def test_the_lab_replaces_a_primary_beside_it_and_it_then_says_that_it_no_longer_replicates(cluster, views, lost):
     lab = Lab(cluster)

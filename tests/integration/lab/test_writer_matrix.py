@@ -25,7 +25,7 @@ from tests.helpers import ROOT
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 ANSWERS = (ROOT / "notebooks/solutions/answers.md").read_text()
 TEXT = ANSWERS.partition("## The matrix of writers")[2].partition("\n## ")[0]

@@ -231,13 +231,11 @@ def test_who_waits_is_woken_by_an_applier_and_by_no_foreign_notification(
     row = successor(start, store.node)
     new = after(start, row)
     with ThreadPoolExecutor() as pool:
-        waits = pool.submit(store.wait_for, new.position, 20.0)
+        waits = pool.submit(store.wait_for, new.position, 120.0)
         time.sleep(0.3)
         assert not waits.done()
-        began = time.monotonic()
         assert applier.apply(start, new, [row], [(new_id(), 1, new.position)])
-        assert waits.result(30) == new
-        assert time.monotonic() - began < 10, "woken, not by its timeout"
+        assert waits.result(60) == new, "woken, not by its timeout"
     listeners = [thread for thread in threading.enumerate() if thread.name == f"listen {store.node}"]
     assert listeners, "it still listens"
 
@@ -335,14 +333,12 @@ def test_who_waits_for_the_log_is_woken_by_its_next_entry(
     one, other = [stack.enter_context(Sequencer(view)) for view in list(views.values())[:2]]
     tip = one.tip()
     with ThreadPoolExecutor() as pool:
-        waits = pool.submit(one.wait_beyond, tip, 20.0)
+        waits = pool.submit(one.wait_beyond, tip, 120.0)
         time.sleep(0.7)
-        began = time.monotonic()
         if rotated:
             other.rotate()
         assert other.take(Entry("a-primary", (new_id(),))) == tip + 1
-        assert waits.result(20) == tip + 1
-        assert time.monotonic() - began < 10, "woken, not by its timeout"
+        assert waits.result(60) == tip + 1, "woken, not by its timeout"
 
 
 def test_a_rotator_that_sleeps_between_its_two_steps_brings_nothing_back(

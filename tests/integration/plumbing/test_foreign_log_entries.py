@@ -26,8 +26,6 @@ from pghc.writers.broadcast import Broadcast
 from pghc.writers.causal import Causal
 from tests.integration.writers.test_invariants import empty_the_log, new_id, settled_chains, until
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def kept(cluster: Backend, views: dict[str, View]) -> Iterator[None]:

@@ -21,6 +21,7 @@ from pghc.topology import View
 from tests.helpers.clusters import SCRATCH_SCHEMA, scratch_database
 
 
+@pytest.mark.timing
 def test_no_append_fails_because_the_database_was_restarted_before(views: dict[str, View], stack: ExitStack) -> None:
     view = views["us-east"]
     store = stack.enter_context(Store(view))
@@ -101,7 +102,5 @@ def test_a_connection_ends_its_waits_with_every_version_of_psycopg_that_is_allow
     with BoundedConnection.connect(**libpq_options(view.conninfo(view.primary())), autocommit=True) as connection:
         assert connection.execute("select 1").fetchone() == (1,)
         connection.seconds = 0.3
-        began = time.monotonic()
         with pytest.raises(psycopg.OperationalError, match=r"no answer within 0\.3 s"):
             connection.execute("select pg_sleep(30)")
-        assert time.monotonic() - began < 5

@@ -18,7 +18,7 @@ from tests.helpers import ROOT
 from tests.helpers.lessons_run import in_kernel
 from tests.helpers.submissions import exported_points, hand_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = pytest.mark.timeout(1500)
 
 LESSON = "02-chain"
 #: One right answer and one wrong one.

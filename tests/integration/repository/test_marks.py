@@ -14,7 +14,7 @@ from pghc.cli._grading import graded_cells
 from tests.helpers import ROOT
 from tests.helpers.submissions import exported_points, hand_in, with_answers
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = pytest.mark.timeout(1500)
 
 LESSON = "19-overlap"
 RIGHT = "def readers(servers, writers): return servers - writers + 1"

@@ -15,7 +15,7 @@ from pghc._host.server_programs import NOBODY
 from tests.helpers import ROOT
 from tests.helpers.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 FIRST_OUTPUT = """
 import nbclient, nbformat

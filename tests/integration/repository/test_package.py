@@ -30,7 +30,7 @@ from pghc.cluster.local.embedded import Embedded
 from tests.helpers import ROOT
 from tests.helpers.git import git, lacks
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = pytest.mark.timeout(1500)
 
 VERSION = "0.7.0"
 

@@ -20,8 +20,6 @@ from pghc.verify import audit as auditing
 from pghc.verify.audit import audit, audit_regions
 from tests.helpers.clusters import begun
 
-pytestmark = pytest.mark.thorough
-
 LENGTH = 60
 MIDDLE = LENGTH // 2  # where two sessions meet
 
@@ -99,7 +97,6 @@ def test_sql_and_python_find_the_same_anomalies(admin: Reader) -> None:
         assert anomalies == by_definition(rows, anchor), (seed, last)
 
 
-@pytest.mark.make_test
 def test_a_verdict_on_a_server_names_the_first_entry_that_offends(admin: Reader) -> None:
     whole = list(extend(None, ("us-east-primary" for _ in range(LENGTH))))
     wrong = 0

@@ -79,7 +79,6 @@ def test_a_second_run_is_refused_with_the_holders_name_and_the_first_is_valid(cl
     assert "Valid" in output
 
 
-@pytest.mark.slow
 def test_a_run_that_continues_with_the_same_writer_shares_and_with_another_is_refused(cluster: Embedded) -> None:
     at_work, may_end = threading.Event(), threading.Event()
 
@@ -108,7 +107,6 @@ def test_a_run_that_continues_with_the_same_writer_shares_and_with_another_is_re
     assert verdict.valid, str(verdict)
 
 
-@pytest.mark.slow
 def test_a_run_whose_process_was_killed_frees_the_chain(
     cluster: Embedded, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

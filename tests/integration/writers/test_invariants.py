@@ -37,8 +37,6 @@ from tests.helpers.appending import check_nothing_lost, held
 from tests.helpers.clusters import leader
 from tests.helpers.commands import output_of
 
-pytestmark = pytest.mark.thorough
-
 EXACT = ("causal", "broadcast")
 
 
@@ -86,7 +84,6 @@ def the_chain(views: dict[str, View]) -> list[Row]:
 
 
 @pytest.mark.parametrize("writer", EXACT)
-@pytest.mark.make_test
 def test_1_every_acknowledged_append_is_in_every_region_once(cluster: Backend, writer: str) -> None:
     run = runs.run(cluster, writer, clients=5, seconds=3, reads=0.2)  # each appends once, however slow
     assert run.verdict.valid, str(run.verdict)
@@ -101,27 +98,34 @@ def test_1_every_acknowledged_append_is_in_every_region_once(cluster: Backend, w
 # 2  A row is a function of the log alone, so anyone may complete a dead writer's.
 
 
-@pytest.mark.make_test
-def test_2_a_dead_writers_row_is_completed_by_its_successor_within_a_second(
-    views: dict[str, View], stack: ExitStack
-) -> None:
+def test_2_a_dead_writers_row_is_completed_by_its_successor(views: dict[str, View], stack: ExitStack) -> None:
     us, eu = list(views)[:2]
     dying = stack.enter_context(open_writer("causal", views[us], Dies("numbered")))
     alive = stack.enter_context(open_writer("causal", views[eu]))
-    first = alive.append(new_id())
-    others, took, soon = [], [], 1.0 + 3 * cluster_round_trip(views)
-    while len(took) < 3 or (min(took) > soon and len(took) < 12):
-        # How long it waits is the same each time; what the machine adds is not
+    first = alive.append(new_id(), 120)
+    with pytest.raises(Died):
+        dying.append(new_id(), 120)
+    last = alive.append(new_id(), 120)
+    rows = the_chain(views)
+    assert [row.node_id for row in rows] == [f"{eu}-primary", f"{us}-primary", f"{eu}-primary"]
+    assert rows[::2] == [first, last]
+    assert verify_chain(rows).valid
+
+
+@pytest.mark.timing
+def test_2_a_dead_writer_delays_its_successor_by_a_second(views: dict[str, View], stack: ExitStack) -> None:
+    us, eu = list(views)[:2]
+    dying = stack.enter_context(open_writer("causal", views[us], Dies("numbered")))
+    alive = stack.enter_context(open_writer("causal", views[eu]))
+    alive.append(new_id())
+    took = []
+    for _ in range(3):
         with pytest.raises(Died):
             dying.append(new_id())
         began = time.monotonic()
-        others.append(alive.append(new_id()))
+        alive.append(new_id())
         took.append(time.monotonic() - began)
-    assert min(took) <= soon
-    rows = the_chain(views)
-    assert [row.node_id for row in rows] == [f"{eu}-primary", *[f"{us}-primary", f"{eu}-primary"] * len(took)]
-    assert rows[::2] == [first, *others]
-    assert verify_chain(rows).valid
+    assert min(took) <= 1.0 + 3 * cluster_round_trip(views)
 
 
 def test_2_when_several_complete_the_same_row_there_is_one(views: dict[str, View], stack: ExitStack) -> None:
@@ -188,7 +192,6 @@ def test_2_a_different_row_that_arrives_is_refused_not_dropped(
 
 
 @pytest.mark.parametrize("writer", EXACT)
-@pytest.mark.make_test
 def test_3_a_retry_in_another_region_yields_the_same_entry(
     views: dict[str, View], stack: ExitStack, writer: str
 ) -> None:
@@ -239,7 +242,6 @@ def test_3_a_creation_whose_reply_was_lost_is_done_once(
 # 4  The cursor moves in the transaction of its rows. A stale applier or a deposed session cannot write.
 
 
-@pytest.mark.make_test
 def test_4_a_stale_writer_cannot_write(views: dict[str, View], stack: ExitStack) -> None:
     store = stack.enter_context(Store(next(iter(views.values()))))
     start = store.cursor()
@@ -323,7 +325,6 @@ def test_4_a_writer_of_an_ended_chain_cannot_write_into_the_next(views: dict[str
 # 5  Readers see a prefix, no older than what they have seen.
 
 
-@pytest.mark.make_test
 def test_5_no_reader_sees_an_entry_before_those_it_depends_on(
     cluster: Backend, views: dict[str, View], stack: ExitStack
 ) -> None:
@@ -383,7 +384,6 @@ def test_5_a_replica_that_lags_serves_nothing_older_than_a_client_has_seen(views
 # 6  The log is truncated below what all regions have applied; numbers go on.
 
 
-@pytest.mark.make_test
 def test_6_numbers_go_on_over_rotation_and_truncation(views: dict[str, View], stack: ExitStack) -> None:
     sequencers = {name: stack.enter_context(Sequencer(view, segment_size=10)) for name, view in views.items()}
     one, other = list(sequencers.values())[:2]
@@ -520,7 +520,6 @@ def test_8_a_copy_that_is_still_being_made_counts_as_no_replica(cluster: Backend
     assert counted("a_replica") == flushed
 
 
-@pytest.mark.make_test
 def test_8_an_append_survives_the_loss_of_its_primary_with_the_disk(cluster: Embedded, views: dict[str, View]) -> None:
     with open_writer("causal", views["us-east"]) as writer:
         rows = [writer.append(new_id(), 60) for _ in range(3)]
@@ -559,6 +558,7 @@ def test_8_a_region_never_says_that_it_needs_more_of_the_log_than_it_has_said_be
 # 7  No wait is by polling where the server can notify, and none is without timeout.
 
 
+@pytest.mark.timing
 def test_7_a_waiting_writer_asks_the_database_nothing(
     cluster: Backend, views: dict[str, View], stack: ExitStack
 ) -> None:
@@ -583,17 +583,14 @@ def test_7_a_waiting_writer_asks_the_database_nothing(
     assert woken.wait(30), "woken by the notification: nothing else wakes it before its timeout"
 
 
-@pytest.mark.make_test
 def test_7_every_wait_ends_when_a_primary_is_paused(cluster: Backend, views: dict[str, View], stack: ExitStack) -> None:
     name = next(iter(views))
     store = stack.enter_context(Store(views[name], timeout=1.0))
     until(lambda: store.last() is None)
     with Faults(cluster).pause(store.node):
         for ask in (store.last, store.cursor, lambda: store.insert(successor(None, store.node), new_id(), 0)):
-            began = time.monotonic()
-            with pytest.raises((Unavailable, Indefinite), match=store.node):
+            with pytest.raises((Unavailable, Indefinite), match=rf"{store.node}.* 1(\.0+)? s"):  # not the default, 10 s
                 ask()
-            assert time.monotonic() - began < 8, "who forgets the timeout waits for 10 s"
     until(lambda: store.cursor() is not None)
 
 
@@ -601,7 +598,6 @@ def test_7_every_wait_ends_when_a_primary_is_paused(cluster: Backend, views: dic
 
 
 @pytest.mark.parametrize("writer", EXACT)
-@pytest.mark.make_test
 def test_9_an_append_that_timed_out_is_indefinite_and_may_still_happen(views, stack, writer):
     opened = stack.enter_context(open_writer(writer, views["us-east"]))
     opened.append(new_id(), 60)

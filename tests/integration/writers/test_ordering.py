@@ -408,6 +408,7 @@ def test_a_client_whose_loop_ends_for_whatever_reason_begins_another(
 # 6  Timeouts are kept
 
 
+@pytest.mark.timing
 def test_an_append_keeps_its_time_while_the_cursor_creeps(views: dict[str, View], stack: ExitStack) -> None:
     us = next(iter(views.values()))
     writer, store = stack.enter_context(open_writer("causal", us)), stack.enter_context(Store(us))
@@ -446,6 +447,7 @@ SLACK = 0.5  # seconds: a busy machine's
     ("writer", "slow"),
     [("causal", "primary"), ("broadcast", "primary"), ("causal", "zookeeper"), ("locked", "zookeeper")],
 )
+@pytest.mark.timing
 def test_an_append_keeps_its_time_while_a_server_is_silent(
     cluster: Backend, views: dict[str, View], stack: ExitStack, writer: str, slow: str
 ) -> None:

@@ -25,8 +25,6 @@ from pghc.writers import open_writer
 from tests.helpers.clusters import begun, zookeeper_roles
 from tests.helpers.waiting import until
 
-pytestmark = pytest.mark.slow
-
 
 def new_id() -> str:
     return str(uuid4())
@@ -64,6 +62,7 @@ def test_with_one_of_three_zookeeper_servers_down_appends_pause_and_go_on(
 
 
 @pytest.mark.parametrize("writer", ["causal", "broadcast"])
+@pytest.mark.timing
 def test_with_two_of_three_down_appends_end_with_a_clear_error_and_resume_by_themselves(
     cluster: Backend, views: dict[str, View], writer: str
 ) -> None:
@@ -74,7 +73,7 @@ def test_with_two_of_three_down_appends_end_with_a_clear_error_and_resume_by_the
         answered += [each.append(new_id()) for each in writers]
         followers = zookeepers(cluster, "follower")
         with Faults(cluster).kill(followers[0]), Faults(cluster).kill(followers[1]):
-            time.sleep(2)  # the last one notices that it is alone
+            until("the last one knows that it is alone", lambda: "leader" not in zookeeper_roles(cluster).values())
             for each in writers:
                 request, began = new_id(), time.monotonic()
                 with pytest.raises((Unavailable, Indefinite), match=r"quorum|answer|log") as raised:

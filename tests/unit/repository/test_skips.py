@@ -15,8 +15,8 @@ from tests.helpers.release import unpack
 
 @pytest.mark.exhaustive("it starts pytest once more")
 def test_without_a_container_engine_lessons_on_kubernetes_are_skipped_with_the_reason(tmp_path: Path) -> None:
-    lesson = "tests/notebooks/test_01_causality.py"
-    command = [sys.executable, "-m", "pytest", "-m", "kind", "-q", "-rs", "-p", "no:cacheprovider", lesson]
+    lesson = "tests/kind/lessons/test_01_causality.py"
+    command = [sys.executable, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", lesson]
     without = {name: value for name, value in os.environ.items() if name not in ("CI", "PGHC_KIND", "DOCKER_HOST")}
     without |= {"PATH": os.defpath, "PGHC_CACHE": str(tmp_path), "DOCKER_HOST": f"unix://{tmp_path}/nobody"}
     done = subprocess.run(command, cwd=ROOT, env=without, capture_output=True, text=True, timeout=280, check=False)

@@ -12,8 +12,8 @@ from pghc.errors import BadInput
 from pghc.verify.checker import check
 from pghc.verify.history import Event, Read, Recorder
 from pghc.verify.history import read as read_history
+from tests.component.verify.test_planted_errors import Story, story
 from tests.helpers.judging import Judge, build
-from tests.unit.verify.test_planted_errors import Story, story
 
 pytestmark = pytest.mark.exhaustive("Go must compile the other judge")
 

@@ -328,6 +328,7 @@ def test_servers_that_hang_are_found_by_up_and_started_again(shared: Embedded) -
     until("all is well", lambda: shared.status().healthy)
 
 
+@pytest.mark.timing
 def test_status_answers_in_time_when_what_serves_it_hangs(shared: Embedded, monkeypatch: pytest.MonkeyPatch) -> None:
     connect, hanging = BoundedConnection.connect, list[int]()
 

@@ -268,7 +268,6 @@ def test_a_timer_is_named():
     assert not result
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("statement", "message"),
     [
@@ -304,7 +303,6 @@ def test_a_migration_that_goes_elsewhere_stops_the_run_at_once(tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["explore.toml"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -341,7 +339,6 @@ def test_a_postgres_without_auto_explain_is_told_to_install_contrib(monkeypatch)
         explore(TABLE, operations={"a": "true"}, timeout=TIMEOUT)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "message"),
     [("hang", r"(?s)'hang' did not end within 4 s.*waiting for nothing"), ("crash", "`serve` has ended during")],
@@ -352,7 +349,6 @@ def test_a_server_that_hangs_or_crashes_ends_the_run(path, message):
         served(path, timeout=4)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGKILL, marks=VARIANT)])
 def test_the_server_and_its_children_end_with_the_command(tmp_path, temporary, number):
     stubborn = """env -i /bin/sh -c 'trap "" TERM; echo $$ >> pids; exec /bin/sleep 600' &"""

@@ -1,0 +1,188 @@
+"""The workflow and the scripts that it runs."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from fnmatch import fnmatch
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.conftest import collect_ignore
+from tests.helpers import ROOT
+from tests.helpers.scripted import WAIT, Machine
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Machine:
+    machine = Machine(tmp_path)
+    shutil.copytree(ROOT / ".ci", machine.checkout / ".ci")
+    return machine
+
+
+@pytest.fixture
+def stand_ins(machine: Machine) -> Machine:
+    """Each program that `.ci/run` calls notes its call, and fails if FAILING occurs in it."""
+    machine.links("nice")
+    note = f'call="${{0##*/}} $*"; echo "$call" >> {machine.installs}; [[ $call != *${{FAILING:-nothing}}* ]]'
+    for script in ("scripts/browser.sh", "scripts/javascript.sh", "cluster/test.sh", ".ci/lint", ".ci/new-user"):
+        machine.script(script, note)
+    machine.has("make", note)
+    return machine
+
+
+def results(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
+    return dict(re.findall(r"^(\w+) +\d+ min \d\d s  (.+)$", done.stdout, re.MULTILINE))
+
+
+@pytest.mark.parametrize(
+    ("failing", "stage"),
+    [("servers", "checks"), ("lint", "checks"), ("new-user", "quick"), ("pytest", "rest"), ("test.sh -m", "kind")],
+)
+def test_a_failed_stage_fails_the_run_and_the_others_still_run(stand_ins: Machine, failing: str, stage: str) -> None:
+    stand_ins.variables["FAILING"] = failing
+    done = stand_ins.run("../.ci/run")
+    assert done.returncode == 1
+    passed = dict.fromkeys(("checks", "quick", "rest", "kind"), "passed")
+    assert results(done) == passed | {stage: "FAILED", "all": "FAILED"}
+
+
+@pytest.mark.parametrize(
+    ("stages", "skipped", "whole"),
+    [
+        ((), "kind", "passed, but skipped: kind"),
+        (("exhaustive",), "weekly_kind", "passed, but skipped: weekly_kind"),
+        (("kind",), "kind", "skipped"),
+    ],
+)
+def test_without_a_container_engine_the_stage_says_that_it_was_skipped(stand_ins, stages, skipped, whole):
+    stand_ins.script("cluster/test.sh", "exit 77")
+    done = stand_ins.run("../.ci/run", *stages)
+    assert (done.returncode, results(done)[skipped], results(done)["all"]) == (0, "skipped", whole)
+
+
+def test_only_a_stage_on_kubernetes_can_be_skipped(stand_ins):
+    stand_ins.has("make", "exit 77")
+    assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "FAILED", "all": "FAILED"}
+
+
+def test_the_workflow_runs_kind_in_a_job_of_its_own_and_keeps_its_logs():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
+    *_, run, upload = jobs["kind"]["steps"]
+    assert run["run"] == "bash .ci/run kind"
+    assert "kind" not in jobs["test"]["steps"][-1]["run"]
+    assert (upload["if"], upload["with"]["path"]) == ("failure()", run["env"]["PGHC_KIND_LOGS"])
+
+
+def test_the_workflow_runs_the_demo_and_the_tests_on_macos_weekly():
+    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["macos"]
+    assert job["runs-on"].startswith("macos-")
+    assert job["if"] == "github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'"
+    assert [step["run"] for step in job["steps"] if "run" in step] == ["make demo", "make test"]
+
+
+def test_every_weekly_job_can_be_started_by_hand():
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())
+    assert "workflow_dispatch" in workflow[True]  # YAML reads the key `on` as a boolean
+    assert all("== 'workflow_dispatch'" in job["if"] for job in workflow["jobs"].values() if "if" in job)
+
+
+def test_a_type_error_on_macos_fails_the_checks(stand_ins):
+    stand_ins.variables["FAILING"] = "check-macos"
+    assert results(stand_ins.run("../.ci/run"))["checks"] == "FAILED"
+
+
+def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_ins: Machine) -> None:
+    assert stand_ins.run("../.ci/run", "rest", "best").returncode == 2
+    assert not stand_ins.installs.exists()
+    assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "passed", "all": "passed"}
+    assert len(stand_ins.installs.read_text().splitlines()) == 1
+
+
+def test_ci_demands_the_history(stand_ins: Machine) -> None:
+    stand_ins.has("make", 'echo "$PGHC_DEMAND_HISTORY"')
+    assert stand_ins.run("../.ci/run", "rest").stdout.startswith("1\n")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
+def test_a_new_user_has_no_root_no_git_and_no_utc(machine: Machine) -> None:
+    machine.python('echo "/$4/bin"')  # the installer, which gets the version
+    machine.variables |= {"PATH": os.environ["PATH"], "PIP_CERT": "company.pem"}
+    subprocess.run(["git", "init", "--quiet", machine.checkout], check=True, timeout=WAIT)
+    program = 'id -u; date +%z; echo "${PATH%%:*}" "$PIP_CERT" "$HOME"; touch mine; ls -A; exit 7'
+    done = machine.run("../.ci/new-user", "--python", "3.13", "sh", "-c", program)
+    assert done.returncode == 7, done.stderr
+    user, zone, python, certificate, home, *files = done.stdout.split()
+    assert user != "0"
+    assert (zone, python, certificate) == ("+0530", "/python=3.13/bin", "company.pem")
+    assert {"cluster", "mine"} <= set(files)
+    assert ".git" not in files
+    assert not Path(home).exists()
+
+
+def test_each_job_of_the_workflow_tests_its_own_python(stand_ins: Machine) -> None:
+    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["test"]
+    assert job["steps"][-1]["env"]["PYTHON"] == "python${{ matrix.python }}"
+    stand_ins.has("make", 'echo "$PYTHON"')
+    stand_ins.variables["PYTHON"] = "python3.13"
+    assert stand_ins.run("../.ci/run", "checks").stdout.startswith("python3.13\n")
+
+
+@pytest.mark.parametrize(
+    ("stage", "markers"),
+    [
+        ("kind", "-m not exhaustive"),
+        ("weekly_kind", "-m exhaustive"),
+        ("weekly", "make slow TESTS="),
+    ],
+)
+def test_only_the_weekly_stages_ask_for_the_exhaustive_tests(stand_ins, stage, markers):
+    stand_ins.run("../.ci/run", stage)
+    assert f"{markers}\n" in stand_ins.installs.read_text()
+
+
+def test_the_weekly_jobs_of_the_workflow_have_each_file_once(stand_ins):
+    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["exhaustive"]
+    assert "bash .ci/run ${{ matrix.stage }}" in [step.get("run") for step in job["steps"]]
+    (stand_ins.checkout / "tests").symlink_to(ROOT / "tests")
+    for stage in job["strategy"]["matrix"]["stage"]:
+        assert stand_ins.run("../.ci/run", stage).returncode == 0
+    files = []
+    for arguments in re.findall(r"(?:make slow TESTS=|test.sh -m exhaustive)(.*)", stand_ins.installs.read_text()):
+        files += files_of(arguments.split())
+    assert sorted(files) == sorted(TEST_FILES)
+
+
+TEST_FILES = [str(file.relative_to(ROOT)) for file in ROOT.glob("tests/**/test_*.py")]
+
+
+def files_of(arguments):
+    """The files that pytest collects with these arguments."""
+    named = tuple(each for each in arguments if not each.startswith("--"))
+    ignored = [each.partition("=")[2] for each in arguments if each.startswith("--ignore")]
+    if not named:
+        named = "tests"
+        ignored += [f"tests/{folder}" for folder in collect_ignore]
+    for file in TEST_FILES:
+        if file.startswith(named) and not any(fnmatch(file, f"{pattern}*") for pattern in ignored):
+            yield file
+
+
+def test_a_linter_that_cannot_be_installed_is_skipped_and_named(machine: Machine) -> None:
+    done = machine.run("../.ci/lint")
+    assert done.returncode == 0
+    assert re.findall(r"^Skipped: (\w+)", done.stderr, re.MULTILINE) == ["shellcheck", "actionlint"]
+
+
+@pytest.mark.parametrize("failing", ["shellcheck", "actionlint"])
+def test_all_scripts_are_checked_and_a_finding_fails_the_check(machine: Machine, failing: str) -> None:
+    machine.links("git", "xargs")
+    subprocess.run(["git", "init", "--quiet", machine.checkout], check=True, timeout=WAIT)
+    for program in ("shellcheck", "actionlint"):
+        machine.has(program, f'echo "$@"; exit {int(program == failing)}')
+    done = machine.run("../.ci/lint")
+    assert done.returncode != 0
+    assert {".ci/run", "cluster/bin/psql", "cluster/common.sh", "scripts/venv.sh"} <= set(done.stdout.split())

@@ -1,0 +1,169 @@
+"""Names that lessons and programs import from ``pghc``."""
+
+from __future__ import annotations
+
+import ast
+import json
+import re
+import subprocess
+import sys
+import warnings
+from pathlib import Path
+from types import ModuleType
+from unittest.mock import patch
+
+import pytest
+
+import pghc
+from pghc._host import conda
+from pghc.compat.table import MOVED, REST
+from tests.helpers import ROOT
+
+
+def python(code: str) -> str:
+    """What a new Python process prints."""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=280, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@pytest.mark.parametrize("name", pghc.__all__)
+def test_a_public_name_is_no_subpackage_that_happens_to_be_called_so(name: str) -> None:
+    __import__("pghc.verify.checker")  # its import sets pghc.verify
+    assert isinstance(getattr(pghc, name), ModuleType) is (name in ("checks", "exercises"))
+
+
+def test_the_command_line_does_not_load_the_notebooks_packages() -> None:
+    code = "import sys, pghc.cli.commands; sys.exit(bool({'pandas', 'matplotlib', 'IPython'} & {*sys.modules}))"
+    assert subprocess.run([sys.executable, "-c", code], timeout=60).returncode == 0
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_every_name_in_the_table_of_moves_can_be_imported() -> None:
+    for old, names in MOVED.items():
+        imported = {}
+        exec(f"from {old} import *", imported)  # noqa: S102
+        assert {*names} - {REST} <= {*imported}, old
+
+
+def test_the_first_cell_of_a_lesson_loads_neither_explore_nor_the_code_of_released_lessons() -> None:
+    code = "import sys; from pghc import Lab, checks, happens_before, predict; Lab(None).plot; print(*sys.modules)"
+    loaded = python(code).split()
+    assert "pghc.lab.checks.causality" in loaded
+    assert [name for name in loaded if name.startswith(("pghc.explore", "pghc.compat.lessons"))] == []
+
+
+@pytest.mark.parametrize("name", ["anomaly", "early_writes", "last_common", "truncation"])
+def test_the_check_of_a_released_lesson_gives_the_student_no_warning(name: str) -> None:
+    with warnings.catch_warnings(action="error"):
+        assert getattr(pghc.checks, name).__name__ == name
+
+
+def test_a_program_beside_a_checkout_called_pghc_imports_the_package_and_not_that_folder(tmp_path: Path) -> None:
+    (tmp_path / "pghc").symlink_to(ROOT)
+    done = subprocess.run([sys.executable, "-c", "import pghc.chain"], cwd=tmp_path, timeout=60, check=False)
+    assert done.returncode == 0
+
+
+def test_editors_see_the_names_that_python_exports() -> None:
+    """``pghc/__init__.py`` lists each name twice."""
+    [typed] = [node for node in ast.parse(Path(pghc.__file__).read_text()).body if isinstance(node, ast.If)]
+    offered = {name: module for name, module in pghc._MODULE_OF.items() if name in dir(pghc)}
+    assert {name.asname: node.module for node in typed.body for name in node.names} == offered
+
+
+def test_dir_offers_what_the_lessons_and_the_manual_import() -> None:
+    lessons = [json.loads(path.read_text())["cells"] for path in ROOT.glob("notebooks/[!.]*/*.ipynb")]
+    texts = ["".join(cell["source"]) for cells in lessons for cell in cells]
+    texts += [path.read_text() for path in (ROOT / "README.md", *ROOT.glob("docs/*.md"), *ROOT.glob("docs/[!_]*/*.md"))]
+    lines = re.findall(r"^from pghc import ([\w, ]+)$", "\n".join(texts), re.MULTILINE)
+    assert {"Lab", "predict"} <= {name.split()[0] for line in lines for name in line.split(",")} <= {*dir(pghc)}
+
+
+def test_a_retired_name_is_not_offered_but_imports_without_a_warning() -> None:
+    names = {}
+    with warnings.catch_warnings(action="error"):
+        exec("from pghc import *\nfrom pghc import Seats as named", names)  # noqa: S102
+    assert names["named"] is names["Seats"]
+    retired = {"Seats", "Sequencer", "exercises", "take_numbers"}
+    assert retired <= {*names}
+    assert not retired & {*dir(pghc)}
+
+
+@pytest.mark.parametrize("name", sorted({"Writer", *pghc._OF_CORE}))
+def test_a_name_of_the_small_package_leads_to_an_import_that_works(name):
+    with pytest.raises(ImportError, match=r"is in pghc\.core") as refusal:
+        exec(f"from pghc import Sequencer, {name}, verify", {})  # noqa: S102
+    exec(str(refusal.value).partition("Write: ")[2], names := {})  # noqa: S102
+    for each in (name, "Sequencer", "verify"):  # pghc has other things under the last two names
+        assert names[each] is getattr(pghc.core, each)
+
+
+@pytest.mark.parametrize("statement", ["from pghc.core import Writer", "from pghc import core"])
+def test_the_small_package_loads_nothing_of_the_lab_and_no_import_hook(statement: str) -> None:
+    code = f"""import sys
+{statement}
+print(*[name for name in sys.modules if name.startswith("pghc.") and not name.startswith("pghc.core")])
+print(*[hook for hook in (*sys.meta_path, *sys.path_hooks) if hook.__module__.startswith("pghc.")])"""
+    assert python(code).split() == []
+
+
+def test_an_old_module_works_as_the_first_import_of_a_program() -> None:
+    """No earlier import has installed the hook. One module stands for each package of the lab."""
+    old = {name.split(".")[1]: name for name in sorted(MOVED)}
+    first = {name: next((each for each in MOVED[name] if each != REST), "__all__") for name in old.values()}
+    first |= {"pghc.writers": "sent", "pghc.cluster": "open_backend", "pghc.plumbing.store": "Store.alone"}
+    code = f"""import importlib, operator, sys
+for module, name in {first}.items():
+    sys.meta_path[:] = [hook for hook in sys.meta_path if not hook.__module__.startswith("pghc.")]
+    for loaded in [each for each in sys.modules if each.split(".")[0] == "pghc"]:
+        del sys.modules[loaded]
+    print(operator.attrgetter(name)(importlib.import_module(module)) != [])"""
+    assert python(code).split() == ["True"] * len(first)
+
+
+def test_an_old_module_is_still_an_attribute_of_its_package() -> None:
+    code = """import pghc
+from pghc import Lab, checks
+print(pghc.cluster.local.tools.NOBODY, pghc.lab.checking.Wrong.__name__, checks.lost_disks.truncation.__name__)"""
+    assert python(code).split() == ["65534", "Wrong", "truncation"]
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_a_star_import_of_an_old_module_gives_what_it_exported_and_not_what_it_imports() -> None:
+    names = {}
+    exec("from pghc.cluster.conda import *", names)  # noqa: S102
+    assert {name for name in names if not name.startswith("_")} == {"Container", "NotFetched", "folder", "install"}
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_a_patch_of_an_old_module_takes_effect_and_is_undone(tmp_path: Path) -> None:
+    with patch("pghc.cluster.surroundings.cache", return_value=tmp_path):
+        assert conda.folder("a", ["b"]).is_relative_to(tmp_path)
+    assert not conda.folder("a", ["b"]).is_relative_to(tmp_path)
+
+
+def test_without_the_extra_lab_imports_and_a_part_that_needs_it_names_the_command_that_installs_it() -> None:
+    code = """import sys
+sys.modules.update(dict.fromkeys("httpx pandas IPython matplotlib networkx ipywidgets anywidget fastapi".split()))
+from pghc import Database, Lab
+lab = Lab(None)
+for use in "from pghc import predict", "lab.status", "lab.sql('us-east', '')", "lab.plot", "lab.api('').__enter__()":
+    try:
+        exec(use)
+    except ModuleNotFoundError as error:
+        print(error)"""
+    said = python(code).splitlines()
+    assert [line.split()[0] for line in said] == ["pghc.predict", "lab.status", "lab.sql", "lab.plot", "lab.api"]
+    assert all(line.endswith("-m pip install 'pghc[lab]'`") for line in said)
+
+
+@pytest.mark.exhaustive("it runs mypy once more")
+def test_mypy_knows_the_type_of_an_exported_name_and_refuses_a_misspelt_one() -> None:
+    program = "from pghc import Lab, Lap, link\nreveal_type(Lab.attach())\nreveal_type(link(1, 'a', ''))"
+    command = [sys.executable, "-m", "mypy", "--config-file=", "--follow-imports=silent", "--strict", "-c", program]
+    said = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=280, check=False).stdout
+    assert 'Revealed type is "pghc.lab.lab.Lab"' in said
+    assert re.search(r'Revealed type is "(builtins\.)?str"', said)
+    assert 'has no attribute "Lap"' in said
+    assert "Found 1 error" in said

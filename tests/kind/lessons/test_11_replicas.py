@@ -1,0 +1,13 @@
+"""Lesson 11 on Kubernetes."""
+
+import pytest
+
+from tests.notebooks.test_11_replicas import (
+    LESSON,
+    test_a_position_gives_alice_her_own_write,
+    test_a_report_on_a_replica_makes_it_lag,
+    test_bob_sees_the_news_disappear,
+    test_each_way_of_reading_keeps_what_the_text_says,
+)
+
+pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

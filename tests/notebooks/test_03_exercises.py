@@ -1,0 +1,60 @@
+"""The checks of lesson 03 accept right answers, and explain wrong ones."""
+
+import re
+
+import pytest
+
+LESSON = "03-consensus"
+
+
+BY_VERSION = """
+def take_number(zk):
+    zk.ensure_path("/count")
+    return zk.set("/count", b"").version
+"""
+BY_SIZE = """
+def may_continue(groups, total):
+    largest = max(groups, key=len, default=[])
+    return set(largest) if len(largest) >= total // 2 + 1 else None
+"""
+COUNTS_CHILDREN = """
+def take_number(zk):
+    zk.create("/numbers/n-", sequence=True, makepath=True)
+    return len(zk.get_children("/numbers"))
+"""
+COUNTS_IN_PYTHON = """
+def take_number(zk, numbers=iter(range(1, 99))):
+    return next(numbers)
+"""
+
+
+@pytest.mark.parametrize(("name", "other"), [("number", BY_VERSION), ("quorum", BY_SIZE)], ids=["number", "quorum"])
+def test_the_model_solution_and_another_right_one_are_green(exercise, name, other):
+    for answer in (exercise.solution(name), other):
+        said = exercise.answer(name, answer)
+        assert said.startswith("GREEN"), said
+
+
+def test_a_sequencer_that_counts_by_itself_is_red(exercise):
+    assert re.match("RED: .* 5 and 5.*is paused here", exercise.answer("number", COUNTS_CHILDREN), re.DOTALL)
+    assert "changes nothing in ZooKeeper" in exercise.answer("number", COUNTS_IN_PYTHON)
+
+
+@pytest.mark.parametrize(
+    ("name", "part", "instead", "because"),
+    [
+        ("number", "]) + 1", "])", "→ '/numbers/n-0000000000'\n 3.     returns 0"),
+        ("number", ", makepath=True", "", "zk.create('/numbers/n-', sequence=True) → NoNodeError"),
+        ("quorum", "len(group) > total / 2", "len(group) >= total / 2", "both halves would decide"),
+        ("quorum", "> total / 2", "> sum(map(len, groups)) / 2", "counted among all three"),
+    ],
+)
+def test_a_typical_mistake_is_red_for_its_reason(exercise, name, part, instead, because):
+    said = exercise.mistake(name, part, instead)
+    assert said.startswith("RED"), said
+    assert because in said
+
+
+def test_a_number_may_be_one_of_numpy(exercise):
+    exercise.run("import numpy")
+    assert exercise.mistake("number", "return ", "return numpy.int64(0) + ").startswith("GREEN")

@@ -1,0 +1,92 @@
+"""Sorts the tests, and shares them among processes. It never decides whether a test runs."""
+
+from collections import Counter
+from fnmatch import fnmatch
+from pathlib import Path
+
+import pytest
+from xdist.scheduler import LoadFileScheduling
+
+TESTS = Path(__file__).parent
+
+#: Long files whose tests share only cheap fixtures, so that all processes may take a part.
+SPREAD = (
+    "integration/cli/test_commands.py",
+    "integration/core/test_rules.py",
+    "integration/writers/test_invariants.py",
+    "released/test_lessons.py",
+)
+
+#: Unit tests fail soonest. On Kubernetes, the cluster itself is tested before the lessons use it.
+FIRST = ("unit/*", "kind/test_*", "kind/lessons/*")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]):
+    yield  # pytest selects by the markers
+    _sort(items)
+
+
+def _is_worker(config: pytest.Config) -> bool:
+    return hasattr(config, "workerinput")
+
+
+def _is_among(path: Path, patterns: tuple[str, ...]) -> bool:
+    """A star in a pattern also stands for folders."""
+    if not path.is_relative_to(TESTS):
+        return False
+    name = str(path.relative_to(TESTS))
+    return any(fnmatch(name, pattern) for pattern in patterns)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log) -> LoadFileScheduling | None:
+    return _ByFile(config, log) if config.option.dist == "loadfile" else None
+
+
+class _ByFile(LoadFileScheduling):
+    """One process runs a whole file, because its tests share fixtures. The files of `SPREAD` are the exception."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        file = super()._split_scope(nodeid)
+        return nodeid if _is_among(TESTS.parent / file, SPREAD) else file
+
+
+def _rank(path: Path) -> int:
+    for rank, pattern in enumerate(FIRST):
+        if _is_among(path, (pattern,)):
+            return rank
+    return len(FIRST)
+
+
+def _sort(items: list[pytest.Item]) -> None:
+    """Files without the shared cluster come first, because five idle clusters take half a core.
+
+    Then long files come early, so that at the end no process works alone. The run of a lesson counts as twenty tests.
+    """
+    length = Counter(item.path for item in items)
+    length.update(dict.fromkeys({item.path for item in items if "lesson" in item.fixturenames}, 20))
+    with_cluster = {item.path for item in items if "running_cluster" in item.fixturenames}
+
+    def place(item: pytest.Item) -> tuple[bool, int, bool, int, Path]:
+        pauses_kubernetes = item.path.match("kind/test_clusters.py")  # other tests would have to wait for it
+        return pauses_kubernetes, _rank(item.path), item.path in with_cluster, -length[item.path], item.path
+
+    items.sort(key=place)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if not _is_worker(config):
+        config.pluginmanager.register(_Failures(config))
+
+
+class _Failures:
+    """Names each failed test at once. pytest itself does so only at the end of the run."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed:
+            crash = getattr(report.longrepr, "reprcrash", None)
+            self._config.get_terminal_writer().line(f"\nFAILED {report.nodeid} {str(crash or '')[:500]}", red=True)
