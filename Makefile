@@ -89,6 +89,7 @@ fix: all ## Apply ruff's fixes
 	.venv/bin/ruff format .
 
 clean: ## Delete your cluster with its data, .venv, and files that tools left
+	@if [ -L .venv/bin/python ] && [ ! -e .venv/bin/python ]; then scripts/venv.sh run; fi # its Python was in a deleted cache
 	@if [ -x .venv/bin/python ]; then .venv/bin/python -m pghc down --purge || true; fi
 	rm -rf .venv .venv-site .venv-course .venv-hub .venv*.lock docs/_build .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache *.egg-info build dist
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +

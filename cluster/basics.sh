@@ -25,13 +25,16 @@ need_tools() { # need_tools ARGUMENT...: the script's own
 
 bounded() { # bounded SECONDS COMMAND...
   if command -v timeout >/dev/null; then timeout --foreground "$@"; return; fi
-  local deadline=$((SECONDS + $1)) # for the checks before `need_tools`
-  "${@:2}" &
-  while kill -0 $! 2>/dev/null; do
-    [ $SECONDS -lt $deadline ] || kill -KILL $!
-    sleep 0.1
-  done
-  wait $!
+  ( # for the checks before `need_tools`
+    end=$((SECONDS + $1))
+    "${@:2}" &
+    trap 'kill -KILL $!; exit 130' INT TERM HUP # a command in the background ignores Ctrl-C
+    while kill -0 $! 2>/dev/null; do
+      [ $SECONDS -lt $end ] || kill -KILL $!
+      sleep 0.1
+    done
+    wait $!
+  )
 }
 
 export KUBERC=off # a user's ~/.kube/kuberc may change what kubectl does: with `delete --interactive` it deletes nothing here

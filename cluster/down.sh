@@ -2,17 +2,20 @@
 # Remove the cluster that up.sh created, with its containers, volumes, network and kubeconfig. Images and caches stay: docs/lab/kubernetes.md
 # lists them. With --stop, only stop the nodes: up.sh starts them again with their data. If you interrupt it, run it again.
 . "$(dirname "$0")/common.sh"
+stop=
+read_options() {
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --name) [ $# -gt 1 ] || fail "--name needs a value"; name=$2; shift 2 ;;
+      --stop) stop=yes; shift ;;
+      *) fail "unknown option $1" "Usage: cluster/down.sh [--name NAME] [--stop]" ;;
+    esac
+  done
+}
+read_options "$@"
+use_cluster
 need_docker
 need_tools "$@"
-stop=
-while [ $# -gt 0 ]; do
-  case $1 in
-    --name) [ $# -gt 1 ] || fail "--name needs a value"; name=$2; shift 2 ;;
-    --stop) stop=yes; shift ;;
-    *) fail "unknown option $1" "Usage: cluster/down.sh [--name NAME] [--stop]" ;;
-  esac
-done
-use_cluster
 own
 end() {
   local code=$?

@@ -106,10 +106,10 @@ check_room() { # check_room REGIONS REPLICAS: for a new cluster
 
 # Reports all that is missing at once
 refuse_unfit_machine() { # refuse_unfit_machine REGIONS REPLICAS: of the cluster, if it has to be created
-  local existing=0
+  local existing=
   check_engine
-  if [ "$engine_answers" ]; then existing=$(nodes | wc -l); fi
-  if [ "$existing" -eq 0 ]; then
+  if [ "$engine_answers" ]; then existing=$(nodes) || lack "Docker does not list its containers" "Restart Docker."; fi
+  if [ ! "$existing" ]; then
     check_room "$1" "$2"
   elif [ -s "$work/size" ]; then # a reboot may have reset the limit
     # shellcheck disable=SC2046  # two numbers

@@ -4,7 +4,8 @@
 if [ $# = 2 ] && [ "$1" = --name ]; then name=$2; elif [ $# != 0 ]; then fail "unknown arguments: $*" "Usage: cluster/status.sh [--name NAME]"; fi
 use_cluster
 need_docker
-if [ ! "$(nodes)" ]; then echo "There is no cluster $name: cluster/up.sh makes one."; exit 2; fi
+existing=$(nodes)
+if [ ! "$existing" ]; then echo "There is no cluster $name: cluster/up.sh makes one."; exit 2; fi
 bounded 20 docker ps --all --filter "label=io.x-k8s.kind.cluster=$name" --format 'table {{.Names}}\t{{.Status}}'
 need_program kubectl
 "$root/scripts/venv.sh" run

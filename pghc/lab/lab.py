@@ -101,7 +101,7 @@ class Lab:
         return cls(cluster, owner=isinstance(cluster, Embedded) and cluster.owned)
 
     def close(self) -> None:
-        """Stop the cluster if this program started it by `attach`."""
+        """Stop the cluster if this program started it by `attach`, even if other programs have attached since."""
         if self._owner:
             self.backend.down()
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -131,3 +133,28 @@ def test_a_command_fetches_only_the_servers_that_it_needs(checkout: Path, argume
     command = ["sh", "scripts/pghc.sh", "lab", *arguments.split()]
     done = subprocess.run(command, cwd=checkout, env={"PATH": os.defpath}, capture_output=True, text=True, check=True)
     assert done.stdout == f"{fetches}-m pghc {arguments}\n"
+
+
+def test_an_activated_environment_of_ours_is_still_kept_up_to_date(checkout: Path) -> None:
+    (checkout / "scripts/venv.sh").write_text("#!/bin/sh\necho updated\n")
+    (checkout / ".venv/bin").mkdir(parents=True)
+    (checkout / ".venv/bin/python").symlink_to(shutil.which("true"))
+    (checkout / ".venv/.installed-run").touch()
+    env = {"PATH": os.defpath, "VIRTUAL_ENV": str(checkout / ".venv")}
+    assert subprocess.check_output(["scripts/pghc.sh", "run", "demo"], cwd=checkout, env=env) == b"updated\n"
+
+
+def test_an_environment_whose_python_was_upgraded_is_made_again_once_no_other_process_installs(checkout: Path) -> None:
+    subprocess.run([sys.executable, "-m", "venv", "--clear", "--without-pip", checkout / ".venv"], check=True)
+    [packages] = checkout.glob(".venv/lib/python*")
+    packages.rename(packages.with_name("python3.1"))
+    options = {"cwd": checkout, "env": os.environ | {"PYTHON": sys.executable}, "process_group": 0}
+    with open(checkout / ".venv.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with subprocess.Popen(["scripts/venv.sh", "run"], stderr=subprocess.PIPE, **options) as script:
+            first = script.stderr.readline()
+            lock.close()
+            second = script.stderr.readline()
+            os.killpg(script.pid, signal.SIGTERM)
+    assert first.startswith(b"Waiting for another process")
+    assert second.startswith(b"Making .venv")

@@ -101,10 +101,11 @@ def test_an_inotify_limit_is_refused_only_if_this_cluster_needs_more(machine, en
 
 
 def test_an_existing_cluster_needs_no_free_memory_but_still_its_inotify_limit(machine):
-    has_engine(machine, nodes="x-control-plane", CgroupVersion=2)
     machine.variables["PGHC_KIND"] = "x"
-    (machine.cache / "kind/x").mkdir(parents=True)
-    (machine.cache / "kind/x/size").write_text("3 2")
+    machine.python('if [ "$3" = names ]; then printf "%s\\n" a b c; else echo 2; fi')  # regions, and their replicas
+    has_engine(machine)
+    machine.up()  # it gets as far as to note the size
+    has_engine(machine, nodes="x-control-plane", CgroupVersion=2)
     machine.has_room(megabytes=100)
     assert machine.run("check.sh").returncode == 0
     machine.has_room(inotify=128)
@@ -124,8 +125,8 @@ def test_without_gnus_tools_a_script_begins_again_in_the_fetched_bash(machine, s
     fetched = machine.checkout / "fetched tools"
     machine.script(fetched / "bash", 'printf "%s\\n" "${PATH%%:*}" "$@"')
     machine.python(f'[ "$*" = "-m pghc._host.conda bash bash>=5 coreutils" ] && echo "{fetched}"')
-    said = machine.run(script, "--topology", "a b").stdout.splitlines()
-    assert said == [str(fetched), str(machine.checkout / "cluster" / script), "--topology", "a b"]
+    said = machine.run(script, "--name", "x").stdout.splitlines()
+    assert said == [str(fetched), str(machine.checkout / "cluster" / script), "--name", "x"]
 
 
 def test_if_bash_cannot_be_fetched_the_message_names_another_way(machine):
@@ -140,3 +141,9 @@ def test_status_says_on_a_mac_that_there_is_no_cluster(machine):
     (machine.programs / "timeout").unlink()
     machine.has("wc", "echo '       0'")
     assert "There is no cluster" in machine.run("status.sh").stdout
+
+
+def test_without_gnus_timeout_a_silent_program_is_ended_all_the_same(machine):
+    (machine.programs / "timeout").unlink()
+    machine.script("cluster/silent.sh", '. "$(dirname "$0")/basics.sh"; bounded 1 sleep 200')
+    assert machine.run("silent.sh").returncode == 137

@@ -174,6 +174,10 @@ def test_a_cluster_that_runs_on_another_machine_is_left_alone_until_that_machine
 def test_a_cluster_that_was_killed_under_another_host_name_is_not_taken_for_another_machines(tmp_path, monkeypatch):
     stopped_cluster(tmp_path / "cluster").save_supervisor({"pid": os.getpid()})
     monkeypatch.setattr("socket.gethostname", lambda: "name-in-another-network")
+    with open(tmp_path / "cluster/lock", "a") as lock:  # of another container, which has the same kernel
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with pytest.raises(ClusterError, match="runs on the machine"):
+            Embedded(tmp_path / "cluster").status()
     Embedded(tmp_path / "cluster").down(purge=True)
     assert contents(tmp_path) == {}
 
