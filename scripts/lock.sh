@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 PATH=$PATH:$PWD/.venv/bin
 oldest=3.11
 resolve() {
-    "${UV:-uv}" pip compile --quiet --universal --python-version "$oldest" --generate-hashes \
+    "${UV:-uv}" pip compile --quiet --universal --python-version "$oldest" --generate-hashes --constraint requirements/constraints.in \
         --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/lock.sh "$@"
 }
 compile() { resolve "$@" pyproject.toml; }
