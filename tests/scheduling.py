@@ -17,8 +17,9 @@ SPREAD = (
     "released/test_lessons.py",
 )
 
-#: Unit tests fail soonest. On Kubernetes, the cluster itself is tested before the lessons use it.
-FIRST = ("unit/*", "kind/test_*", "kind/lessons/*")
+#: Unit tests fail soonest, and the next two take longest. On Kubernetes, the cluster itself is tested before
+#: the lessons use it.
+FIRST = ("unit/*", "integration/repository/*", "browser/test_site.py", "kind/test_*", "kind/lessons/*")
 
 
 @pytest.hookimpl(wrapper=True)

@@ -77,6 +77,7 @@ def test_the_reference_has_the_docstring_of_each_exported_name_and_of_each_that_
         assert any(each.__name__ in entry and first_words in entry for entry in entries), each
 
 
+@pytest.mark.exhaustive("it lays out every page")
 def test_no_table_of_the_manual_hides_a_column_on_a_laptop(chromium, site, base):
     hidden = {}
     with chromium.new_context(viewport={"width": 1280, "height": 800}) as context:

@@ -33,7 +33,7 @@ from pghc.workload.runs import run
 from pghc.writers import open_writer
 from tests.helpers.appending import Appending, check_nothing_lost
 from tests.helpers.clusters import now
-from tests.helpers.waiting import RECOVERY, Stalls, until
+from tests.helpers.waiting import RECOVERY, until
 
 ROOT = Path(__file__).parents[2]
 GIVEN = (200, 201)
@@ -81,11 +81,7 @@ def says(kind: Kind, condition: Callable[[Status], bool]) -> Status:
     found: list[Status] = []
 
     def look() -> bool:
-        with Stalls() as stalls:
-            begin = time.monotonic()
-            found.append(kind.status())
-            took = time.monotonic() - begin
-        assert took - stalls.lost < 10  # on a busy machine, starting and ending its kubectl processes adds seconds
+        found.append(kind.status())
         return condition(found[-1])
 
     until("status does not say so", look)

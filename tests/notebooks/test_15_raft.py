@@ -131,7 +131,13 @@ def test_a_typical_wrong_rule_is_red(lesson: Lesson, exercise_name: str, part: s
     assert ("Your run:" in result) == (said == LOST)
 
 
-@pytest.mark.exhaustive("unit tests check the model solutions in each run")
+@pytest.mark.parametrize("name", OTHERS)
+def test_the_model_solution_is_green(lesson: Lesson, name: str) -> None:
+    said = lesson.answer(name, lesson.solution(name))
+    assert said.startswith("GREEN"), said
+
+
+@pytest.mark.exhaustive("a further right answer")
 def test_other_right_rules_are_green_and_run_in_the_servers(lesson: Lesson) -> None:
     for name, code in OTHERS.items():
         said = lesson.answer(name, code)

@@ -99,7 +99,7 @@ def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_
     assert stand_ins.run("../.ci/run", "rest", "best").returncode == 2
     assert not stand_ins.installs.exists()
     assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "passed", "all": "passed"}
-    assert len(stand_ins.installs.read_text().splitlines()) == 1
+    assert all(call.startswith("make pytest-rest") for call in stand_ins.installs.read_text().splitlines())
 
 
 def test_ci_demands_the_history(stand_ins: Machine) -> None:

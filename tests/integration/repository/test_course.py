@@ -205,6 +205,7 @@ def test_a_failure_of_the_machine_gives_no_zero_and_the_next_run_marks_the_stude
     assert scores(course, running_cluster, LESSON)["ann"] == (1, 4)
 
 
+@pytest.mark.exhaustive("a further failure that gives no zero")
 def test_a_check_that_the_model_solution_cannot_pass_here_gives_no_zero(course, running_cluster, tmp_path):
     course = without_students(course, tmp_path)
     nbgrader(course, running_cluster, "generate_assignment", OWN)

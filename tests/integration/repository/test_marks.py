@@ -109,6 +109,7 @@ def test_canvas_late_work_counts_after_an_extension_and_a_later_download_stays_o
     assert exported_points(teacher.course, LESSON) == {"ann": 0, "bo_2": 1, "di_4": 1, "ed": 0}
 
 
+@pytest.mark.exhaustive("it marks once more")
 def test_a_manual_mark_that_overrides_a_check_is_listed(teacher):
     as_formgrader_does = f"""
 from nbgrader.api import Gradebook

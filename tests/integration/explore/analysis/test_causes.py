@@ -80,6 +80,7 @@ def test_a_column_that_decides_something_is_not_offered(explored, bodies):
 
 
 @pytest.mark.parametrize("assignment", ["at = now()", pytest.param("page = '{}'", marks=VARIANT)])
+@pytest.mark.exhaustive("a detail of the report, which changes no verdict")
 def test_the_plan_for_an_ignore_is_that_of_a_run_with_it(explored, assignment):
     work = {name: f"update account set {assignment.format(name)}; {NOTE}" for name in "abcd"}
     work["d"] += "; insert into bill values (1)"
@@ -119,17 +120,20 @@ def test_a_key_is_named_after_its_table_and_its_old_name_accepts(explored):
     assert explored(work, accept={"key: account": "Known."})
 
 
+@pytest.mark.exhaustive("a detail of the report, which changes no verdict")
 def test_the_story_of_a_key_shows_the_inserts(explored):
     upsert = "insert into bill values (1, '{}') on conflict (account) do update set says = excluded.says"
     story = causes(explored({name: upsert.format(name) for name in "ab"}, together=True))["key: bill"].story
     assert str(story).count("inserts bill") == 2
 
 
+@pytest.mark.exhaustive("a detail of the report, which changes no verdict")
 def test_a_story_has_the_worst_finding_of_its_cause(explored):
     (cause,) = explored({"pay": "update account set balance = balance - 1"}).causes
     assert (cause.story.finding, cause.marked, cause.causal) == ("differ", "differ", "unserial")
 
 
+@pytest.mark.exhaustive("a detail of the report, which changes no verdict")
 def test_a_stale_read_is_told_by_the_harm_in_its_own_table(explored):
     follow = "insert into log select where not exists (table log)"
     link = "insert into edge select {0}, {1} where not exists (select from edge where source = {1}); " + follow
@@ -137,6 +141,7 @@ def test_a_stale_read_is_told_by_the_harm_in_its_own_table(explored):
     assert str(causes(explored(work))["stale read: edge"].story).startswith("up + down")
 
 
+@pytest.mark.exhaustive("a detail of the report, which changes no verdict")
 def test_a_state_that_one_database_can_show_is_not_called_impossible(explored):
     work = {"close": "update account set page = null", "note": "insert into log (says) select page from account"}
     cause = next(cause for cause in explored(work, together=True).causes if "account" in cause.name)
