@@ -30,6 +30,8 @@ def test_only_the_old_claims_of_ended_owners_are_deleted(tmp_path, monkeypatch):
     monkeypatch.setattr(claims, "KEPT_SECONDS", -1)
     claims.claim("new")
     assert {file.name for file in tmp_path.iterdir()} == {"running", "new"}
+    claims.forget("running")
+    claims.forget("new")
 
 
 def test_an_owner_that_got_no_lock_is_not_taken_for_ended(tmp_path, monkeypatch):
