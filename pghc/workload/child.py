@@ -34,6 +34,7 @@ REOPEN_SECONDS = 25.0
 def main() -> None:
     sys.stdout = sys.stderr  # for a writer that prints
     channel = to_parent()
+    channel.send({"word": "started"})
     messages = channel.messages()
     try:
         child = _Child(next(messages), channel)

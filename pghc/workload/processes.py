@@ -21,8 +21,10 @@ from pghc.workload.clients import COUNTS, Job
 from pghc.workload.crew import Crew
 from pghc.writers import writer_class
 
-#: Seconds for a process to open its writer. On a busy machine, starting Python alone takes several.
+#: Seconds for a process to open its writer.
 READY = 90.0
+#: Seconds before that, for Python and its imports. They wait for no server, so only a slow machine delays them.
+_START_SECONDS = 1200.0
 
 
 class ClientProcesses(Crew):
@@ -46,6 +48,7 @@ class ClientProcesses(Crew):
         """A process for each job, once all have opened their writers."""
         processes = [_ClientProcess(job, self._stack.enter_context(started("pghc.workload.child"))) for job in jobs]
         for process in processes:
+            process.expect("started", _START_SECONDS)
             process.expect("ready", READY)
         return processes
 
