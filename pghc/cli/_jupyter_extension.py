@@ -52,6 +52,8 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
         threading.Thread(target=_start_cluster, args=[server], name="pghc", daemon=True).start()
     if PGHC(config=server.config).print_address:
         server.io_loop.add_callback(_print_address, server)  # by then it has its port
+        # Jupyter would print it, too, and before the server listens
+        server.log.addFilter(lambda record: "To access the server" not in str(record.msg))
     if server.open_browser and not server.file_to_run and not server.sock:
         # Jupyter would open and advise a file in a hidden folder, which some browsers cannot read
         server.open_browser, server.no_browser_open_file = False, True

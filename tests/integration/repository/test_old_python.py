@@ -88,7 +88,7 @@ def test_make_lab_leads_to_the_first_output_of_lesson_01(home, version):
             print(line, end="")
             if "token=" in line:
                 break
-        assert "token=" in line
+        assert line.startswith("http://127.0.0.1:"), "the first address is ours, which comes once the server listens"
         for hidden in laptop.clone.glob(".venv/lib/*/site-packages/*.pth"):
             hidden.unlink()
         laptop.run(laptop.clone / ".venv/bin/pghc", "lessons", cwd=home)
