@@ -12,7 +12,7 @@ from tests.helpers.lessons_run import NOTEBOOKS
 from tests.helpers.waiting import until
 
 CONFINED = ("--network", "none", "--user", "54321", "--memory", "2g", "--memory-swap", "2g", "--cap-drop", "all")
-IN_CI = ("01", "04")
+IN_CI = ("04",)
 #: Lesson 05 needs Docker.
 OTHERS = sorted({path.name[:2] for path in NOTEBOOKS.glob("[0-9]-*/*.ipynb")} - {*IN_CI, "05"})
 
