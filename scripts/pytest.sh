@@ -12,7 +12,9 @@ failed=1 no_tests=5 # exit codes of pytest
 together=$?
 case $together in 0 | "$failed" | "$no_tests") ;; *) exit $together ;; esac
 
-.venv/bin/python -m pytest --quiet -m "${marks}timing" "$@"
-alone=$?
-if [ $together = $failed ] || [ $alone = $no_tests ]; then exit $together; fi
-exit $alone
+# An empty second run would bury the result of the first
+.venv/bin/python -m pytest --collect-only -m "${marks}timing" "$@" >/dev/null
+[ $? != $no_tests ] || exit $together
+
+.venv/bin/python -m pytest -m "${marks}timing" "$@" || exit
+[ $together != $failed ]

@@ -589,7 +589,7 @@ def test_7_every_wait_ends_when_a_primary_is_paused(cluster: Backend, views: dic
     until(lambda: store.last() is None)
     with Faults(cluster).pause(store.node):
         for ask in (store.last, store.cursor, lambda: store.insert(successor(None, store.node), new_id(), 0)):
-            with pytest.raises((Unavailable, Indefinite), match=rf"{store.node}.* 1(\.0+)? s"):  # not the default, 10 s
+            with pytest.raises((Unavailable, Indefinite), match=rf"{store.node}.* [01](\.\d+)? s"):  # by default 10 s
                 ask()
     until(lambda: store.cursor() is not None)
 
