@@ -16,11 +16,9 @@ endif
 TESTS :=
 # Marks, as for pytest's -m. They also take the place of the list of `make test`
 WHICH :=
-# "basic" and "essential" are earlier names of that list, and "slow" is one of "exhaustive"
-GIVEN_MARKS := $(if $(filter basic essential,$(WHICH)),,$(subst slow,exhaustive,$(WHICH)))
-MARKS := $(or $(GIVEN_MARKS),not exhaustive)
+MARKS := $(or $(WHICH),not exhaustive)
 LISTED := $(shell grep -s '^tests/' tests/make_test.txt)
-CHOSEN := $(if $(GIVEN_MARKS)$(filter tests% ./tests% /%.py,$(TESTS)),,$(LISTED)) $(TESTS)
+CHOSEN := $(if $(WHICH)$(filter tests% ./tests% $(CURDIR)/tests%,$(TESTS)),,$(LISTED)) $(TESTS)
 PYTEST = @scripts/pytest.sh $(PROCESSES)
 
 help: ## List the targets

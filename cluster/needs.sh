@@ -1,4 +1,4 @@
-# What only the user can change: Docker, memory, disk and inotify. common.sh sources it.
+# Checks Docker, memory, disk and inotify, which only the user can change. common.sh sources it.
 # It runs before the first download, and so also on bash 3.2 without GNU's tools.
 # shellcheck shell=bash disable=SC2154  # common.sh sets the variables
 

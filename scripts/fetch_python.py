@@ -33,7 +33,7 @@ async def _fetch(version: str, target: Path, certificates: str) -> None:
     gateway = Gateway(cache_dir=downloads / "index", client=client)
     records = await solve([channel], [f"python={version}"], gateway=gateway, virtual_packages=VirtualPackage.detect())
     await install(records, files, cache_dir=downloads / "packages", client=client, show_progress=False)
-    if certificates:  # conda-forge's own list lacks those that were added to this system
+    if certificates:  # conda-forge's own list lacks the certificates that were added to this system
         trusted = files / "ssl/cert.pem"
         trusted.unlink(missing_ok=True)
         trusted.symlink_to(certificates)

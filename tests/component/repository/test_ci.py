@@ -99,7 +99,19 @@ def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_
     assert stand_ins.run("../.ci/run", "rest", "best").returncode == 2
     assert not stand_ins.installs.exists()
     assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "passed", "all": "passed"}
-    assert all(call.startswith("make pytest-rest") for call in stand_ins.installs.read_text().splitlines())
+    assert stand_ins.installs.read_text().splitlines() == [
+        "make pytest-rest WHICH=not exhaustive and not timing",
+        "make pytest-rest WHICH=not exhaustive and timing PROCESSES=0",
+    ]
+
+
+def test_the_stage_kind_has_the_folders_that_the_others_leave_out(machine: Machine) -> None:
+    machine.has("docker", "")
+    for script in ("cluster/up.sh", "cluster/down.sh"):
+        machine.script(script, "")
+    machine.python('printf "%s\\n" "$@"')
+    folders = re.search(r"testpaths=(.*)", machine.run("test.sh").stdout)[1]
+    assert sorted(folders.split()) == [f"tests/{folder}" for folder in collect_ignore]
 
 
 def test_ci_demands_the_history(stand_ins: Machine) -> None:

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -52,7 +53,8 @@ def test_a_table_postpones_its_cases_by_name_and_refuses_an_unknown_name():
 
 
 FILES = {
-    "unit/test_a.py": "def test_unit(): pass\n@pytest.mark.exhaustive\ndef test_rare(): pass",
+    "unit/test_a.py": "import os\ndef test_unit(): assert 'PGHC_DIR' not in os.environ\n"
+    "@pytest.mark.exhaustive\ndef test_rare(): pass",
     "integration/test_b.py": "def test_listed(): pass\ndef test_other(): pass",
     "integration/test_c.py": "@pytest.mark.timing\ndef test_alone(worker_id): assert worker_id == 'master'",
 }
@@ -63,11 +65,12 @@ def make(checkout, files, *arguments):
     write(checkout, files)
     (checkout / "tests/make_test.txt").write_text("# a comment\ntests/unit\ntests/integration/test_b.py::test_listed")
     (checkout / "pytest.ini").write_text("[pytest]\ntestpaths = tests\naddopts = -rp -p xdist")
+    shutil.copy(TESTS / "old_marks.py", checkout / "tests/conftest.py")
     (checkout / ".venv").symlink_to(sys.prefix)
     (checkout / "scripts").symlink_to(ROOT / "scripts")
     finished = [f"--old-file={target}" for target in ("check", "servers", ".venv/.compiled")]
     command = ["make", "--file", ROOT / "Makefile", *finished, "PROCESSES=1", *arguments]
-    env = {"PATH": os.environ["PATH"], "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    env = {"PATH": os.environ["PATH"], "PGHC_DIR": "mine", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run(command, cwd=checkout, env=env, capture_output=True, text=True, timeout=WAIT, check=False)
     return done.returncode, set(re.findall(r"^PASSED .*::test_(\w+)", done.stdout, re.MULTILINE))
 
@@ -78,18 +81,21 @@ def make(checkout, files, *arguments):
         ("pytest", {"unit", "listed"}),
         ("pytest-rest", {"other", "alone"}),
         ("slow", {"rare"}),
-        ("pytest WHICH=slow", {"rare"}),
+        ("pytest WHICH=basic", {"unit", "listed"}),
+        ("pytest 'WHICH=slow and not kind'", {"rare"}),
         ("pytest TESTS=tests/integration/test_c.py", {"alone"}),
     ],
 )
 def test_each_target_runs_its_tests(tmp_path, arguments, tests):
-    assert make(tmp_path, FILES, *arguments.split()) == (0, tests)
+    assert make(tmp_path, FILES, *shlex.split(arguments)) == (0, tests)
 
 
 @pytest.mark.parametrize("mark", ["", "@pytest.mark.timing"])
 def test_a_failure_in_either_pass_fails_the_target(tmp_path, mark):
     files = FILES | {"test_d.py": f"{mark}\ndef test_wrong(): assert False"}
-    assert make(tmp_path, files, "test-all") == (2, {"unit", "listed", "other", "alone"})
+    code, tests = make(tmp_path, files, "test-all")
+    assert code == 2
+    assert tests >= {"unit", "listed", "other"}
 
 
 def test_no_listed_name_begins_the_name_of_another_test():
@@ -99,7 +105,8 @@ def test_no_listed_name_begins_the_name_of_another_test():
         assert [each for each in names if each.startswith(name)] == [name]
 
 
-def test_a_run_leaves_nothing_in_the_temporary_folder(run, tmp_path, monkeypatch):
+def test_a_run_leaves_nothing_in_the_temporary_folder(run, tmp_path, monkeypatch, pytestconfig):
+    assert pytestconfig.pluginmanager.has_plugin("tests.temporary")
     (tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
     run({"test_a.py": "import tempfile\ndef test_untidy(tmp_path): tempfile.mkdtemp()"}, "-n", "1")

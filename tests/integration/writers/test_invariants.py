@@ -583,15 +583,28 @@ def test_7_a_waiting_writer_asks_the_database_nothing(
     assert woken.wait(30), "woken by the notification: nothing else wakes it before its timeout"
 
 
-def test_7_every_wait_ends_when_a_primary_is_paused(cluster: Backend, views: dict[str, View], stack: ExitStack) -> None:
-    name = next(iter(views))
-    store = stack.enter_context(Store(views[name], timeout=1.0))
-    until(lambda: store.last() is None)
-    with Faults(cluster).pause(store.node):
-        for ask in (store.last, store.cursor, lambda: store.insert(successor(None, store.node), new_id(), 0)):
-            with pytest.raises((Unavailable, Indefinite), match=rf"{store.node}.* [01](\.\d+)? s"):  # by default 10 s
-                ask()
-    until(lambda: store.cursor() is not None)
+def waits_for_a_paused_primary(cluster: Backend, view: View, timeout: float) -> list[float]:
+    """The seconds after which each of three calls has failed."""
+    took = []
+    with Store(view, timeout=timeout) as store:
+        until(lambda: store.last() is None)
+        with Faults(cluster).pause(store.node):
+            for ask in (store.last, store.cursor, lambda: store.insert(successor(None, store.node), new_id(), 0)):
+                began = time.monotonic()
+                with pytest.raises((Unavailable, Indefinite), match=store.node):
+                    ask()
+                took.append(time.monotonic() - began)
+        until(lambda: store.cursor() is not None)
+    return took
+
+
+def test_7_every_wait_ends_when_a_primary_is_paused(cluster: Backend, views: dict[str, View]) -> None:
+    assert len(waits_for_a_paused_primary(cluster, views["us-east"], 1.0)) == 3
+
+
+@pytest.mark.timing
+def test_7_a_wait_has_the_given_timeout_and_not_the_default_of_10_s(cluster: Backend, views: dict[str, View]) -> None:
+    assert max(waits_for_a_paused_primary(cluster, views["us-east"], 1.0)) < 8
 
 
 # 9  An error says whether the write happened.
