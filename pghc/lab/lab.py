@@ -79,7 +79,7 @@ class Lab:
         """The cluster in ``directory`` (default: ``PGHC_DIR``, else this user's own), started if it does not run.
 
         A cluster that is started here runs until the last program that has attached to it ends. Under a Jupyter server
-        with PGHC's extension, the default cluster runs until that server ends. One of `pghc up` is left running.
+        with PGHC's extension, the default cluster runs until that server ends. One of ``pghc up`` is left running.
         ``backend``: default ``PGHC_BACKEND``, else "embedded". Raises `ClusterError` with what to do.
         """
         shorten_errors(current_shell())
