@@ -4,14 +4,14 @@ import pytest
 
 from tests.notebooks.test_15_raft import (
     LESSON,
-    test_a_lost_answer_leaves_a_number_unused_unless_the_client_keeps_its_request_id,
-    test_a_typical_wrong_rule_is_red,
-    test_no_region_gets_a_number_without_a_round_trip,
-    test_other_right_rules_are_green_and_run_in_the_servers,
-    test_the_chain_is_valid_while_a_region_is_cut_off_and_the_leader_is_killed,
-    test_the_log_numbers_a_valid_chain,
     test_the_obvious_version_of_each_rule_loses_a_committed_entry,
+    test_the_log_numbers_a_valid_chain,
+    test_the_chain_is_valid_while_a_region_is_cut_off_and_the_leader_is_killed,
     test_the_same_faults_fork_the_chain_if_the_longer_log_wins,
+    test_a_lost_answer_leaves_a_number_unused_unless_the_client_keeps_its_request_id,
+    test_no_region_gets_a_number_without_a_round_trip,
+    test_a_typical_wrong_rule_is_red,
+    test_other_right_rules_are_green_and_run_in_the_servers,
 )
 
 pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")
