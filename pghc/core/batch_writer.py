@@ -21,8 +21,8 @@ from dataclasses import dataclass, field
 from typing import Self
 
 from ._guards.batch import Batch, BatchGuard
+from ._guards.scheduler import TurnScheduler
 from ._guards.shared_connection import Arguments
-from ._guards.turns import Turns
 from .chain import Row, following
 from .connections import Connection, insert, last_entry
 from .writer import Writer
@@ -45,14 +45,14 @@ class BatchWriter(Writer):
     - ``local``: the only tables that a block may write although they do not replicate. By default, any may.
     """
 
-    _turns: Turns = field(init=False, repr=False, compare=False)
+    _turns: TurnScheduler = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         super().__post_init__()
         limits, stalls = self._guards.limits, self._guards.stalls
         # When the last caller leaves the line, it gives up the numbers that are left
         shared = Arguments(self.sequencer, self.node_id, self.connect, limits, self.local, stalls, self._fill_own)
-        object.__setattr__(self, "_turns", Turns(shared))  # the class is frozen
+        object.__setattr__(self, "_turns", TurnScheduler(shared))  # the class is frozen
 
     @contextmanager
     def transaction(self, connection: Connection | None = None) -> Iterator[Connection]:

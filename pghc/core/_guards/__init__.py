@@ -16,7 +16,7 @@
 Only ``batch_writer.py`` needs these:
 
 =====================  ======================================================================================
-``turns``              gives each caller its turn, and closes the writer
+``scheduler``          gives each caller its turn, and closes the writer
 ``shared_connection``  the connection and the numbers, which pass from caller to caller
 ``batch``              which numbers are used, and the guard of one turn
 ``line``               who is next, also under overload

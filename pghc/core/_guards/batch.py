@@ -4,9 +4,10 @@ import time
 from collections.abc import Collection, Iterator
 from contextlib import AbstractContextManager, contextmanager
 
+from .._opening import set_up
+from .._statements import FLUSH_AT_COMMIT
 from ..chain import Row
-from ..checks import _FLUSH_AT_COMMIT
-from ..connections import Connection, _set_up, query
+from ..connections import Connection, query
 from ..errors import SetupError
 from .arguments import Limits
 from .cancellation import cancellable
@@ -96,7 +97,7 @@ class BatchGuard(TransactionGuard):
         if self._is_checked:
             return
         try:
-            _set_up(self.db, self._node_id, time.monotonic() + self._limits.timeout)  # later turns keep these limits
+            set_up(self.db, self._node_id, time.monotonic() + self._limits.timeout)  # later turns keep these limits
             with cancellable():
                 super().check()
         except SetupError:
@@ -139,7 +140,7 @@ class BatchGuard(TransactionGuard):
 
         The check of the tables is the costliest step. A batch runs it once for blocks that write the same tables.
         """
-        [(footprint, _)] = query(self.db, f"select ({FOOTPRINT}), ({_FLUSH_AT_COMMIT})", prepare=True)
+        [(footprint, _)] = query(self.db, f"select ({FOOTPRINT}), ({FLUSH_AT_COMMIT})", prepare=True)
         if footprint is None:
             self._session.checked_footprints.clear()
             self._tables.check()

@@ -8,9 +8,10 @@ from typing import Protocol
 import psycopg
 from psycopg.adapt import AdaptersMap
 
+from .._numbers import Numbers
 from .._redaction import redacted
 from ..chain import Row
-from ..checks import _Numbers, check_sequencer, not_nested, still_open
+from ..checks import check_sequencer, not_nested, still_open
 from ..connections import Connect, Connection, connected, query
 from ..errors import NotCommitted
 from .arguments import DEAD_SHARE_OF_PATIENCE, Limits, check_arguments
@@ -26,7 +27,7 @@ class _WriterArguments(Protocol):
     """What the guards read of a `Writer`. That class uses the guards, so they do not import it."""
 
     @property
-    def sequencer(self) -> _Numbers: ...
+    def sequencer(self) -> Numbers: ...
     @property
     def node_id(self) -> str: ...
     @property

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import psycopg
 
 from .._redaction import redacted
-from ..checks import _FLUSH_AT_COMMIT
+from .._statements import FLUSH_AT_COMMIT
 from ..connections import Connection, query
 from ..errors import MaybeCommitted, NotCommitted, OrderError
 from .cancellation import Cancelled
@@ -30,7 +30,7 @@ class CommitProgress:
 
         Call this last in the transaction. It then overrides the server, the database, the role and the block.
         """
-        query(db, _FLUSH_AT_COMMIT)
+        query(db, FLUSH_AT_COMMIT)
         self.committing = True
 
     @contextmanager

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import NamedTuple
 
+from .._numbers import Numbers
 from ..chain import Row, following
-from ..checks import _Numbers
 from ..connections import Connection, last_entry, query
 from .stalls import Suspicion
 
@@ -83,7 +83,7 @@ class Owners:
     """A waiting writer's knowledge of which earlier writers are dead, and its connections to their primaries."""
 
     def __init__(
-        self, sequencer: _Numbers, open_primary: Callable[[str], AbstractContextManager[Connection]], deadline: float
+        self, sequencer: Numbers, open_primary: Callable[[str], AbstractContextManager[Connection]], deadline: float
     ) -> None:
         self.cause: str | Suspicion | None = None  # why the entry is missing, if `primary` has just asked its owner
         self._last_visit = 0  # the number for which `primary` was last called

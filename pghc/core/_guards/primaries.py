@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 from kazoo.client import KazooClient
 
+from .._numbers import Numbers
+from .._statements import tighten
 from ..chain import START, Row
-from ..checks import _Numbers
-from ..connections import Connect, Connection, _tighten, connected, name_of, query
+from ..connections import Connect, Connection, connected, name_of, query
 from ..errors import SetupError
 from .paths import Ids, known_ids
 
@@ -20,7 +21,7 @@ ID = "select substring(obj_description('public.chain'::regclass, 'pg_class') fro
 BEGIN = f"""
 select
     -- The server must end the transaction of a paused or dead client, because its entry would block rule 4.
-    {_tighten("idle_in_transaction_session_timeout", "%s")},
+    {tighten("idle_in_transaction_session_timeout", "%s")},
     -- Until a flush, the counters that tables.py reads include the earlier transactions of this connection.
     pg_stat_force_next_flush(),
     last.zk_id, last.node_id, last.hash,
@@ -67,7 +68,7 @@ class Primaries:
     db: Connection
     node_id: str
     connect: Connect
-    sequencer: _Numbers
+    sequencer: Numbers
     deadline: float
 
     def begin(self, idle_timeout: float) -> PrimaryAtStart:

@@ -11,8 +11,10 @@ import psycopg
 from psycopg.pq import PGconn, TransactionStatus
 from psycopg.rows import tuple_row
 
-from ..checks import _hang_up
-from ..connections import Connect, Connection, _open_connection, _tighten, query
+from .._opening import open_connection
+from .._sockets import hang_up
+from .._statements import tighten
+from ..connections import Connect, Connection, query
 from . import settings
 from .owners import statement_to_own
 
@@ -44,7 +46,7 @@ class WriterSession:
         self._restore = ""
         self._prepared: set[tuple[str, ...]] = set()
         with ExitStack() as stack:
-            self.db = stack.enter_context(_open_connection(connect, node_id, None))
+            self.db = stack.enter_context(open_connection(connect, node_id, None))
             self._socket = stack.enter_context(socket.fromfd(self.db.fileno(), socket.AF_INET, socket.SOCK_STREAM))
             self._custom_names = settings.names_in_earlier_statements(self.db)
             self._encoding = self.db.info.encoding
@@ -57,7 +59,7 @@ class WriterSession:
     def hang_up(self) -> None:
         """Make every statement fail, also one in flight. Any thread may call this."""
         self.is_hung_up = True
-        _hang_up(self._socket)
+        hang_up(self._socket)
 
     def has_ended(self) -> bool:
         """Whether the connection is closed, or the server has ended the session. Any thread may ask."""
@@ -142,4 +144,4 @@ class WriterSession:
 
 def _idle_timeout_sql(seconds: float | None) -> str:
     """SQL that makes the server end the session after ``seconds`` without a statement. Empty for no limit."""
-    return "select " + _tighten("idle_session_timeout", f"{seconds:f}") if seconds else ""
+    return "select " + tighten("idle_session_timeout", f"{seconds:f}") if seconds else ""

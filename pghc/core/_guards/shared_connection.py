@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import psycopg
 
-from ..checks import _Numbers
+from .._numbers import Numbers
 from ..connections import Connect, Connection
 from ..errors import OrderError
 from .arguments import Limits
@@ -23,7 +23,7 @@ from .timers import Watchdog
 class Arguments(NamedTuple):
     """The arguments of a writer. ``give_up(db, numbers)`` fills the numbers that are left when its line is empty."""
 
-    sequencer: _Numbers
+    sequencer: Numbers
     node_id: str
     connect: Connect
     limits: Limits

@@ -14,7 +14,7 @@ from functools import cache
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
-from ..checks import _Numbers
+from .._numbers import Numbers
 from ..connections import query
 from ..errors import SetupError
 from .primaries import Primaries
@@ -118,7 +118,7 @@ class _MissingTables(NamedTuple):
     expires: float
 
 
-_answers: WeakKeyDictionary[_Numbers, dict[str, _MissingTables]] = WeakKeyDictionary()
+_answers: WeakKeyDictionary[Numbers, dict[str, _MissingTables]] = WeakKeyDictionary()
 
 
 class Tables:

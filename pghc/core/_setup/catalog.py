@@ -9,7 +9,7 @@ import psycopg
 from psycopg import sql
 from psycopg.rows import tuple_row
 
-from ..checks import _cut_off
+from .._sockets import cut_off
 from . import queries, rows
 from .report import Problem
 from .rows import RelationKind
@@ -153,7 +153,7 @@ class PrimaryCatalog:
         """
         results = ", ".join(f"(select coalesce(json_agg(q), '[]') from ({query}\n) q)" for query in statements)  # noqa: S608
         limit = f"set local statement_timeout = {milliseconds(self.timeout)}"
-        with _cut_off(self.db, self.timeout + 1), self.db.transaction(force_rollback=True):
+        with cut_off(self.db, self.timeout + 1), self.db.transaction(force_rollback=True):
             cursor = psycopg.Cursor(self.db, row_factory=tuple_row)
             cursor.execute(f"{limit}; {_SESSION}".encode(), prepare=False)
             cursor.execute(f"select to_json(array[{results}]::json[])".encode(), prepare=False)

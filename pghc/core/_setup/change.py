@@ -16,7 +16,9 @@ from psycopg.pq import TransactionStatus
 from psycopg.rows import TupleRow, tuple_row
 
 from .._origins import HAS_ORIGIN, OWN_ORIGIN, reset_origin
-from ..checks import _FLUSH_AT_COMMIT, _cut_off, check_table
+from .._sockets import cut_off
+from .._statements import FLUSH_AT_COMMIT
+from ..checks import check_table
 from ..errors import MaybeCommitted, NotCommitted, SetupError
 from .catalog import LAB_SCHEMA, SAME_TEXT_EVERYWHERE, literal, milliseconds
 from .check import check_arguments, check_setup
@@ -128,7 +130,7 @@ def change_schema(
     with ExitStack() as stack:
         for node in nodes:
             with _explain_errors(node):
-                stack.enter_context(_cut_off(node.db, timeout + 1))  # after the server's own timeout
+                stack.enter_context(cut_off(node.db, timeout + 1))  # after the server's own timeout
                 _check_primary(node)
                 if not partial:
                     _check_none_is_left_out(node, len(nodes))
@@ -343,7 +345,7 @@ def _read_checksums(node: ChangeTarget, local: Collection[str]) -> dict[str, Tup
             raise SetupError(f"{what}. {UNCHANGED}. Write these rows separately.")
         if set(names).isdisjoint(local):
             [checksums[table]] = node.run(CHECKSUM.format(table=table))
-    node.run(_FLUSH_AT_COMMIT)
+    node.run(FLUSH_AT_COMMIT)
     return checksums
 
 

@@ -267,7 +267,7 @@ def test_a_writer_that_pauses_in_its_transaction_is_overtaken_and_commits_nothin
 @pytest.fixture
 def no_timers(monkeypatch):
     """As in a frozen process."""
-    monkeypatch.setattr("pghc.core.checks._hang_up", lambda _: None)
+    monkeypatch.setattr("pghc.core._sockets.hang_up", lambda _: None)
     monkeypatch.setattr("pghc.core._guards.timers.Watchdog.watching", lambda *_: nullcontext())
 
 

@@ -16,7 +16,7 @@ from .outcome import CommitProgress
 from .shared_connection import Arguments, SharedConnection
 
 
-class Turns:
+class TurnScheduler:
     """Lets the callers of one `BatchWriter` use its connection and numbers, one at a time."""
 
     def __init__(self, writer: Arguments) -> None:

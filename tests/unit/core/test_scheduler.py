@@ -15,9 +15,9 @@ from pghc.core._guards import timers
 from pghc.core._guards.arguments import Limits
 from pghc.core._guards.batch import Batch, BatchGuard
 from pghc.core._guards.line import PlaceInLine
+from pghc.core._guards.scheduler import TurnScheduler
 from pghc.core._guards.shared_connection import Arguments
 from pghc.core._guards.stalls import Stalls
-from pghc.core._guards.turns import Turns
 from tests.helpers.waiting import until
 
 US = "us-east"
@@ -43,7 +43,9 @@ def session(open_session):
 
 
 def new_turns(timeout=60, give_up=None):
-    return Turns(Arguments(Mock(), US, Mock(), Limits(timeout, 1, 5, 0.25), [], Stalls(US, 1), give_up or Mock()))
+    return TurnScheduler(
+        Arguments(Mock(), US, Mock(), Limits(timeout, 1, 5, 0.25), [], Stalls(US, 1), give_up or Mock())
+    )
 
 
 def take_a_turn(turns):
@@ -143,7 +145,7 @@ def test_a_caller_who_times_out_before_its_block_keeps_the_turn_while_it_may_cha
 def test_a_forked_child_neither_uses_nor_closes_the_connection_of_its_parent(session, monkeypatch):
     take_a_turn(turns := new_turns())
     session.reset_mock()
-    monkeypatch.setattr("pghc.core._guards.turns.os", Mock(getpid=lambda: -1))
+    monkeypatch.setattr("pghc.core._guards.scheduler.os", Mock(getpid=lambda: -1))
     with pytest.raises(SetupError, match="after the fork"):
         take_a_turn(turns)
     turns.close()
