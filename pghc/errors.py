@@ -19,9 +19,7 @@ indefinite. The distinction is from Maelstrom's error table.
 
 from __future__ import annotations
 
-import sysconfig
-import traceback
-from pathlib import Path
+from pghc._user_code import users_frames
 
 __all__ = [
     "BadInput",
@@ -35,9 +33,6 @@ __all__ = [
     "WrongKind",
     "raised",
 ]
-
-#: Lines of this package, of libraries and of Python do not help the author of a writer or an answer.
-_OURS = (Path(__file__).parent, *(Path(sysconfig.get_path(name)) for name in ("purelib", "platlib", "stdlib")))
 
 
 class PghcError(Exception):
@@ -101,15 +96,9 @@ class Indefinite(PghcError):
     definite = False
 
 
-def _users_frames(error: BaseException) -> list[traceback.FrameSummary]:
-    """The frames of the user's code in the error's traceback."""
-    frames = traceback.extract_tb(error.__traceback__)
-    return [frame for frame in frames if not any(map(Path(frame.filename).is_relative_to, _OURS))]
-
-
 def raised(error: BaseException) -> str:
     """Describe an error that a user's own code raised, with the line of that code."""
-    theirs = _users_frames(error)
+    theirs = users_frames(error)
     where = ""
     # All code from `exec` has this file name. From 3.13 on, Python quotes the program of `python -c` for it
     if theirs and theirs[-1].line and theirs[-1].filename != "<string>":

@@ -18,6 +18,7 @@ import pytest
 
 from pghc.cluster import default_directory
 from pghc.cluster.kubernetes.kind import Kind, cluster_name, environment
+from pghc.cluster.local._supervisor_client import SupervisorClient
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.probes import probe
 from pghc.errors import PghcError
@@ -136,7 +137,7 @@ def _has_no_fault(backend: Embedded) -> bool:
     with suppress(PghcError):
         regions = backend.topology.regions
         return (
-            all(each["state"] == "running" for each in backend._ask("nodes"))
+            all(each["state"] == "running" for each in SupervisorClient(backend.directory).ask("nodes"))
             and all(link.state == "open" for link in backend.links())
             and all(probe(backend.topology.node(each.zookeeper), backend.view(each.name), 4)[0] for each in regions)
         )

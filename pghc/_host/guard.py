@@ -60,7 +60,7 @@ class Guard:
         """End the guard without running the command."""
         self._end(b"done\n")
 
-    def _trigger(self) -> None:
+    def trigger(self) -> None:
         """Let the guard run its command now."""
         self._end(b"")
 

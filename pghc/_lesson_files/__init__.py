@@ -2,6 +2,7 @@
 
 ================  =================================================
 ``folding``       hides the answer to a prediction
+``originals``     finds the built-in lessons
 ``questions``     gives each written question a cell for its answer
 ``saved_checks``  reads the colours of the checks in a saved file
 ================  =================================================

@@ -12,6 +12,7 @@ from hashlib import sha256
 from pathlib import Path
 from urllib.parse import quote
 
+from pghc._lesson_files.originals import originals
 from pghc._lesson_files.saved_checks import CourseProgress, LessonProgress, read_progress
 from pghc.cli import copies
 
@@ -36,7 +37,7 @@ def is_start_page(path: Path) -> bool:
 
 def with_progress(page: str, directory: Path) -> str:
     """The start page with a section on the progress in ``directory``, above its first section."""
-    section = _section(read_progress(directory, copies._originals()))
+    section = _section(read_progress(directory, originals()))
     heading = re.search("^## ", page, re.MULTILINE)
     place = heading.start() if heading else 0
     return page[:place] + _PART.format(digest=_digest(section), section=section) + page[place:]
@@ -49,7 +50,7 @@ def without_progress(page: str) -> str:
 
 def progress_lines(directory: Path) -> list[str]:
     """The progress for a terminal. Empty if there is nothing to report."""
-    progress = read_progress(directory, copies._originals())
+    progress = read_progress(directory, originals())
 
     def with_file(lesson: LessonProgress) -> str:
         return f"{lesson.title} ({_file_name(progress, lesson)})"

@@ -22,15 +22,14 @@ from pathlib import Path
 from msgspec import DecodeError, json
 
 from pghc._lesson_files.folding import fold
+from pghc._lesson_files.originals import CARRIED as CARRIED
+from pghc._lesson_files.originals import CHECKOUT as CHECKOUT
+from pghc._lesson_files.originals import originals
 from pghc._lesson_files.questions import lesson_number, with_answer_cells
 from pghc.cli._version import own_version
 from pghc.cli.earlier import with_earlier_lessons
 from pghc.errors import BadInput
 
-#: The lessons that a built package contains (see setup.py).
-CARRIED = Path(__file__).parents[1] / "notebooks"
-#: The lessons of a checkout.
-CHECKOUT = Path(__file__).parents[2] / "notebooks"
 #: The copy's default directory.
 COPY = "~/pghc-lessons"
 #: The names of lessons, and of the folders that hold them.
@@ -62,11 +61,7 @@ class Copy:
 
 def find(chosen: Path | None = None) -> Copy:
     """The lessons to open: those in ``chosen`` (default: `COPY`), copied there or updated. Raises `BadInput`."""
-    return update((chosen or Path(COPY)).expanduser(), _originals(), own_version())
-
-
-def _originals() -> Path:
-    return CARRIED if CARRIED.is_dir() else CHECKOUT
+    return update((chosen or Path(COPY)).expanduser(), originals(), own_version())
 
 
 def update(directory: Path, source: Path, release: str) -> Copy:

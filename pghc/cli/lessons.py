@@ -7,10 +7,10 @@ from pathlib import Path
 
 from pghc._host import web_browser
 from pghc.cli import _jupyter_settings, _progress, advice, copies, interrupts, terminal
+from pghc.cli._own_copy import CORE as CORE
+from pghc.cli._own_copy import say_where, say_where_to_begin
 from pghc.live.elsewhere import for_any_terminal
 
-#: The lessons of one evening, in their order.
-CORE = ("1-core/01-causality", "1-core/02-chain", "1-core/03-consensus", "1-core/04-total-order")
 #: The lesson on Kubernetes: today's, and that in a directory with the lessons of a released version.
 ON_KUBERNETES = ("1-core/05-kubernetes.ipynb", "15-kubernetes.ipynb")
 
@@ -26,9 +26,9 @@ def serve(chosen: Path | None, port: int, browser: bool, backend: str, directory
     with interrupts.held():
         copy = copies.find(chosen)
     first = _first_page(copy, backend)
-    _say_where(copy)
+    say_where(copy)
     if not _progress.progress_lines(copy.directory):  # otherwise the start page shows it
-        _say_where_to_begin(copy, first)
+        say_where_to_begin(copy, first)
     cluster, ours = terminal.attach(backend, directory)
     os.environ["PGHC_BACKEND"] = backend  # for the notebooks' kernels
     _jupyter_settings.use_our_files()
@@ -80,33 +80,6 @@ def jupyter(lessons: Path, port: int, *, browser: bool, first: str = copies.STAR
     }
 
 
-def _copy_only(chosen: Path | None) -> None:
-    """Make or update the copy of the lessons for `pghc lessons`, print the progress, and start nothing."""
-    with interrupts.held():
-        copy = copies.find(chosen)
-    if not copy.release:
-        terminal.say(f"{copy.directory} holds lessons that PGHC has not copied there. Nothing was changed.")
-    _say_where(copy)
-    if copy.release and (lines := _progress.progress_lines(copy.directory)):
-        terminal.say("\n".join(lines))
-    else:
-        _say_where_to_begin(copy, copy.start)
-
-
 def _first_page(copy: copies.Copy, backend: str) -> str:
     lessons = ON_KUBERNETES if backend == "kind" else ()
     return next((name for name in lessons if (copy.directory / name).exists()), copy.start)
-
-
-def _say_where(copy: copies.Copy) -> None:
-    """Print where the user's lessons are, and which edited files were kept."""
-    if copy.release:
-        new = f", {copy.new} new or updated files" if copy.new else ""
-        terminal.say(f"Your copy of the lessons: {copy.directory}{new}")
-    for name, new in copy.kept.items():
-        terminal.say(f"  You changed {name}, so it was kept. The new version is {new}.")
-
-
-def _say_where_to_begin(copy: copies.Copy, first: str) -> None:
-    if first == copy.start and all((copy.directory / f"{name}.ipynb").exists() for name in CORE):
-        terminal.say(f"New here? Begin with {CORE[0]}. The first {len(CORE)} lessons take one evening.")

@@ -13,11 +13,12 @@ from psycopg import pq
 
 from pghc._host.server_programs import find_psql
 from pghc.cli import interrupts, terminal
+from pghc.cli._faults import CommandFaults
 from pghc.cluster import Backend
 from pghc.cluster._chain.mesh import wait_for_mesh
 from pghc.cluster.settings import identifier
 from pghc.errors import BadInput, ClusterError
-from pghc.faults.injection import _CommandFaults, wait_until_recovered
+from pghc.faults.injection import wait_until_recovered
 from pghc.faults.nemesis import Nemesis
 from pghc.faults.schedule import KINDS, LOSE, PROMOTE, schedule
 from pghc.topology import View
@@ -87,7 +88,7 @@ def random_faults(cluster: Backend, seconds: float, seed: int) -> None:
     """Inject the faults of ``seed`` for ``seconds`` or until Ctrl-C, then heal them."""
     cluster.view(cluster.topology.names[0])  # raises if no cluster runs
     nemesis = Nemesis(
-        _CommandFaults(cluster), schedule(seed, cluster.topology, seconds, (), leave_out=NOT_RANDOM), terminal.say
+        CommandFaults(cluster), schedule(seed, cluster.topology, seconds, (), leave_out=NOT_RANDOM), terminal.say
     )
     clock = Stopwatch()
     injecting = threading.Thread(target=nemesis, args=(clock,))

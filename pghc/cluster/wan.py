@@ -25,11 +25,12 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Literal, cast, get_args
 
+from pghc.cluster._delays import MAX_DELAY_MS as MAX_DELAY_MS
+from pghc.cluster._delays import check_delay
 from pghc.errors import BadInput
 from pghc.topology import Address, Pair, Topology
 
 LinkState = Literal["open", "cut", "reset"]
-MAX_DELAY_MS = 60_000
 
 #: Bytes of one connection and direction that may be under way: 4 MiB in 95 ms are 44 MB/s.
 WINDOW = 4 << 20
@@ -55,14 +56,6 @@ class LinkStatus:
     delay_ms: float
     nominal_ms: float
     state: LinkState
-
-
-def _check_delay(delay_ms: object) -> None:
-    """Raise `BadInput` unless a link can have this delay."""
-    if not isinstance(delay_ms, int | float):
-        raise BadInput(f"a delay must be a number, not {delay_ms!r}", "Give it in milliseconds, such as 4000.")
-    if not 0 <= delay_ms <= MAX_DELAY_MS:
-        raise BadInput(f"a delay must be from 0 to {MAX_DELAY_MS} ms, not {delay_ms!r}")
 
 
 class Wan:
@@ -117,7 +110,7 @@ class Wan:
         """Change a directed link while it carries traffic. What is not given stays. Raises `BadInput`."""
         link = self._link(source, target)
         if delay_ms is not None:
-            _check_delay(delay_ms)
+            check_delay(delay_ms)
         if state is not None and state not in get_args(LinkState):
             raise BadInput(f"a link is {', '.join(get_args(LinkState))}; not {state!r}")
         link.change(link.delay_ms if delay_ms is None else delay_ms, state or link.state)

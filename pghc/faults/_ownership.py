@@ -109,7 +109,7 @@ def _let_go(ledger: Ledger, fault: OpenFault, guard: Guard | None) -> None:
     if guard is None:
         ledger.remove(fault)
     elif ledger.has(fault):
-        guard._trigger()
+        guard.trigger()
     else:
         guard.dismiss()
 

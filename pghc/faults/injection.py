@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pghc.cluster import Backend, Status
-from pghc.cluster.wan import _check_delay
+from pghc.cluster._delays import check_delay
 from pghc.errors import ClusterError
 from pghc.faults import _ownership
 from pghc.faults._actions import act, require_ability
@@ -109,7 +109,7 @@ class Faults:
     @contextmanager
     def slow(self, source: str, target: str, delay_ms: float) -> Iterator[None]:
         """Delay everything from ``source`` to ``target`` by ``delay_ms`` milliseconds."""
-        _check_delay(delay_ms)
+        check_delay(delay_ms)
         yield from self._links("slow", source, target, delay_ms)
 
     def _server(self, kind: str, node: str) -> Iterator[None]:
@@ -132,9 +132,3 @@ class Faults:
 
     def _on_healed(self, fault: OpenFault) -> None:
         """Called at the end of a block whose fault another program has healed."""
-
-
-class _CommandFaults(Faults):
-    """The faults of ``pghc fault``. If the command is killed, its fault stays until `pghc up`."""
-
-    _opener = "command"

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from pghc.cluster._own_database.arrival import Arrival
 from pghc.cluster._own_database.lifecycle import subscription
 from pghc.cluster.connections import Connection
-from pghc.lab import _first_arrival, tracing
-from pghc.lab.tracing import _Traced
+from pghc.lab import _first_arrival
+from pghc.lab._traced_rows import TracedChange, is_complete, read_records, resolve_table
 from pghc.lab.writes import Message
 from pghc.topology import Pair, Topology
 
@@ -43,10 +43,10 @@ def changes(
 
     ``links``: the result of `Database.settle`. ``people``: by region, the name with which its labels begin.
     """
-    traced = {region: tracing._records(connection, region, table) for region, connection in primaries.items()}
-    complete = {region for region, records in traced.items() if tracing._is_complete(records)}
+    traced = {region: read_records(connection, region, table) for region, connection in primaries.items()}
+    complete = {region for region, records in traced.items() if is_complete(records)}
     any_primary = next(iter(primaries.values()))
-    key = [name for (name,) in any_primary.execute(_KEY_COLUMNS, [tracing._resolve_table(any_primary, table)])]
+    key = [name for (name,) in any_primary.execute(_KEY_COLUMNS, [resolve_table(any_primary, table)])]
     made = [(region, each) for region in traced for each in traced[region] if each.is_own_change]
     made.sort(key=lambda pair: pair[1].ms)
     unclaimed = {region: list(records) for region, records in traced.items()}
@@ -68,7 +68,9 @@ def changes(
     return _with_unique_labels(messages)
 
 
-def _claim_copy(change: _Traced, origin: str, key: Sequence[str], unclaimed: list[_Traced]) -> _Traced | None:
+def _claim_copy(
+    change: TracedChange, origin: str, key: Sequence[str], unclaimed: list[TracedChange]
+) -> TracedChange | None:
     """Remove and return the first record of this change's arrival from ``origin``."""
     for place, each in enumerate(unclaimed):
         if each.subscription == subscription(origin) and _is_same_change(each, change, key):
@@ -76,7 +78,7 @@ def _claim_copy(change: _Traced, origin: str, key: Sequence[str], unclaimed: lis
     return None
 
 
-def _is_same_change(one: _Traced, other: _Traced, key: Sequence[str]) -> bool:
+def _is_same_change(one: TracedChange, other: TracedChange, key: Sequence[str]) -> bool:
     """Whether two regions have recorded the same change. A delete finds its row by the key, whatever else it holds."""
     if one.operation != other.operation:
         return False
@@ -85,11 +87,11 @@ def _is_same_change(one: _Traced, other: _Traced, key: Sequence[str]) -> bool:
     return one.text == other.text
 
 
-def _key_of(change: _Traced, key: Sequence[str]) -> list[object] | None:
+def _key_of(change: TracedChange, key: Sequence[str]) -> list[object] | None:
     return [change.row[column] for column in key] if change.row else None
 
 
-def _is_key_taken(change: _Traced, key: Sequence[str], records: Sequence[_Traced]) -> bool:
+def _is_key_taken(change: TracedChange, key: Sequence[str], records: Sequence[TracedChange]) -> bool:
     """Whether the change is an insert, and the region with these records still has a row with its primary key."""
     if change.operation != "INSERT" or not key:
         return False
@@ -106,7 +108,7 @@ def _departure(written_ms: float, link: Pair, holds: Sequence[PastHold]) -> floa
     return moment
 
 
-def _in_brief(change: _Traced) -> str:
+def _in_brief(change: TracedChange) -> str:
     """The operation and its row, such as "update (1, 50)"."""
     if not change.row:
         return change.operation.lower()

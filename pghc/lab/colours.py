@@ -1,13 +1,15 @@
 """The colours of figures, chosen for colour-blind readers (after Okabe and Ito, 2008). Each has one meaning.
 
+``_more_colours`` has those that only the built-in figures use.
+
 | colour                               | name      | meaning                                                   |
 |--------------------------------------|-----------|-----------------------------------------------------------|
 | blue, green, pink, light blue, black | `COLOURS` | a region, in the topology's order, and its writes         |
 | orange-red                           | `RED`     | a wrong result                                            |
-| sand                                 | `_FAULT`  | a fault that the experiment has caused                    |
-| yellow                               | `_HELD`   | a row has arrived, but is held back                       |
-| slate                                | `_PLAIN`  | data that the figure does not assign to a region          |
-| shades of violet                     | `_TERMS`  | Raft's terms                                              |
+| sand                                 | `FAULT`   | a fault that the experiment has caused                    |
+| yellow                               | `HELD`    | a row has arrived, but is held back                       |
+| slate                                | `PLAIN`   | data that the figure does not assign to a region          |
+| shades of violet                     | `TERMS`   | Raft's terms                                              |
 | grey                                 | `GREY`    | time lines and ZooKeeper                                  |
 """
 
@@ -18,5 +20,3 @@ MARKERS = ("o", "s", "^", "D", "v")
 
 #: For errors, for the background, and for text.
 RED, GREY, INK = "#D55E00", "#8C8C8C", "#222222"
-_FAULT, _HELD, _PLAIN = "#EEDDCC", "#F0E442", "#555B66"
-_TERMS = ("#F3F0FC", "#C4B8EC", "#E0D9F7", "#AC9CE2")

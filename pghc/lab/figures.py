@@ -20,8 +20,8 @@ from pghc.lab.plots._histories import histories
 from pghc.lab.plots._regions import regions
 from pghc.lab.plots._replicated import replicated
 from pghc.lab.plots._request_path import request_path
+from pghc.lab.plots._spacetime_drawing import replication
 from pghc.lab.plots.sequence import sequence
-from pghc.lab.plots.spacetime import _replication
 from pghc.lab.race import Race
 from pghc.topology import Topology, View
 from pghc.verify.checker import Anomaly
@@ -95,10 +95,11 @@ class Figures:
         """
         known = {self._topology.region(name).name: person for name, person in (people or {}).items()}
         links = db.settle()
-        with db._primaries() as primaries:
-            messages = changes(primaries, table, links, db._past_holds, self._topology, known)
-        holds = [(hold.begin_ms, hold.end_ms, hold.name) for hold in db._past_holds]
-        return _replication(self._topology.names, messages, holds)
+        past_holds = db._past_holds  # noqa: SLF001 (released)
+        with db._primaries() as primaries:  # noqa: SLF001 (released)
+            messages = changes(primaries, table, links, past_holds, self._topology, known)
+        holds = [(hold.begin_ms, hold.end_ms, hold.name) for hold in past_holds]
+        return replication(self._topology.names, messages, holds)
 
     def deliveries(self, region: str, runs: Mapping[str, Sequence[Message]], fault: str = "") -> Plot:
         """The order in which ``region`` delivered a few writes. ``runs``: results of `Database.writes`, by name.

@@ -30,9 +30,10 @@ from pghc.cluster._chain import usage
 from pghc.cluster._chain.mesh import wait_for_mesh
 from pghc.cluster._own_database import lifecycle
 from pghc.cluster.backends import open_backend
-from pghc.cluster.kubernetes import _rollouts
+from pghc.cluster.kubernetes import _damage, _rollouts
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.local import _jupyter
+from pghc.cluster.local._supervisor_client import SupervisorClient
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import PghcError
 from pghc.faults._ownership import announce_healing
@@ -99,7 +100,7 @@ class Lab:
                 tell(f"the cluster runs: {', '.join(cluster.topology.names)}")
             report_healed(cluster)
         if isinstance(cluster, Embedded):
-            cluster._share()
+            SupervisorClient(cluster.directory).share()
         if pod_notes.shows_pods(cluster):
             pod_notes.show_cluster(cluster.status())
         return cls(cluster, owner=isinstance(cluster, Embedded) and cluster.owned)
@@ -115,11 +116,13 @@ class Lab:
         It also rolls back the prepared transactions in all databases that the lab has made, whoever has them open,
         and undoes ``alter system set synchronous_standby_names``. On kind, it undoes the rollout of another writer.
         """
-        asking_once = self.backend.access._asking_once() if isinstance(self.backend, Kind) else nullcontext()
+        asking_once: AbstractContextManager[None] = nullcontext()
+        if isinstance(self.backend, Kind):
+            asking_once = self.backend.access._asking_once()  # noqa: SLF001 (released)
         with progress_line.line("preparing the cluster: beginning an empty chain") as tell, asking_once:
             announce_healing(self.backend)
             if isinstance(self.backend, Kind | Embedded):
-                if self.backend._needs_up():
+                if _needs_up(self.backend):
                     with progress_line.with_clock(tell, "preparing the cluster") as progress:
                         self.backend.up(progress)
                 _synchronous_replicas.switch_off([self.view(name) for name in self.regions])
@@ -459,3 +462,10 @@ def _open_writers(names: list[str], views: list[View]) -> Iterator[dict[tuple[st
         finally:
             wait(opening)  # if one has failed, others may still be opening
             list(pool.map(lambda writer: writer.close(), opened.values()))
+
+
+def _needs_up(backend: Kind | Embedded) -> bool:
+    """Whether `up` has something to repair. This takes less time than `status`."""
+    if isinstance(backend, Kind):
+        return _damage.needs_up(backend)
+    return SupervisorClient(backend.directory).needs_up()

@@ -9,15 +9,12 @@ A row arrives with the first attempt to apply its transaction. That is earlier i
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-import psycopg
-
-from pghc.cluster.connections import Connection, value
-from pghc.errors import BadInput
+from pghc.cluster.connections import Connection
 from pghc.lab import _first_arrival
+from pghc.lab._traced_rows import FAMILY, TracedChange, read_records, resolve_table
 from pghc.lab.writes import Message
 
 __all__ = ["trace", "writes"]
@@ -46,15 +43,11 @@ _TRIGGER = """
         for each row execute function pghc.record_arrival();
     alter table {0} enable always trigger record_arrival"""
 
-#: A table, its partitions, and the tables that inherit from it.
-_FAMILY = """with recursive family (member) as (
-                 select %s::regclass::oid union select inhrelid from pg_inherits join family on inhparent = member)
-             select member from family"""
 
 _log = logging.getLogger(__name__)
 
 
-class _Copy(NamedTuple):
+class _ReplicatedRow(NamedTuple):
     """A replicated row in one region. ``met_trigger``: a trigger of the user has fired in its transaction."""
 
     arrived_ms: float
@@ -62,32 +55,12 @@ class _Copy(NamedTuple):
     met_trigger: bool
 
 
-class _Traced(NamedTuple):
-    """A change of a row in one region.
-
-    ``row``: the new or the deleted row, and ``text`` its JSON. ``subscription``: its way there.
-    """
-
-    operation: str
-    text: str
-    row: dict[str, Any] | None
-    ms: float
-    began_ms: float
-    met_trigger: bool | None
-    replicated: bool | None
-    subscription: str | None
-
-    @property
-    def is_own_change(self) -> bool:
-        return self.operation != "TRACE" and not self.replicated
-
-
 def trace(connection: Connection, table: str) -> None:
     """Record from now on when this primary inserts a row into ``table``. Raises `BadInput`."""
-    name = _resolve_table(connection, table)
+    name = resolve_table(connection, table)
     # A partition gets the triggers of its parent
     heirs = f"""select oid::regclass::text from pg_class
-                where oid in ({_FAMILY}) and (oid = %s::regclass or not relispartition)"""
+                where oid in ({FAMILY}) and (oid = %s::regclass or not relispartition)"""
     with connection.transaction():
         connection.execute(_INSTALL)
         for (each,) in connection.execute(heirs.encode(), [name, name]).fetchall():
@@ -104,11 +77,13 @@ def writes(primaries: Mapping[str, Connection], table: str) -> list[Message]:
     It logs a warning about all that the list lacks. Raises `BadInput`.
     """
     written: list[tuple[float, str, str, dict[str, Any]]] = []
-    copies: dict[tuple[str, str], list[_Copy]] = {}  # by region and row
+    copies: dict[tuple[str, str], list[_ReplicatedRow]] = {}  # by region and row
     for region, connection in primaries.items():
         for each in _inserts(connection, region, table):
             if each.replicated:
-                copies.setdefault((region, each.text), []).append(_Copy(each.began_ms, each.ms, bool(each.met_trigger)))
+                copies.setdefault((region, each.text), []).append(
+                    _ReplicatedRow(each.began_ms, each.ms, bool(each.met_trigger))
+                )
             else:
                 written.append((each.ms, region, each.text, each.row or {}))
     messages = []
@@ -128,39 +103,10 @@ def writes(primaries: Mapping[str, Connection], table: str) -> list[Message]:
     return messages
 
 
-def _inserts(connection: Connection, region: str, table: str) -> list[_Traced]:
+def _inserts(connection: Connection, region: str, table: str) -> list[TracedChange]:
     """The table's traced inserts in one region, in order of time. Warns of lost times, updates and deletes."""
-    records = _records(connection, region, table)
+    records = read_records(connection, region, table)
     if changed := [each for each in records if each.is_own_change and each.operation != "INSERT"]:
         what = "Only inserts are listed. %s has also updated or deleted %d rows of %s."
-        _log.warning(what, region, len(changed), _resolve_table(connection, table))
+        _log.warning(what, region, len(changed), resolve_table(connection, table))
     return [each for each in records if each.operation == "INSERT"]
-
-
-def _records(connection: Connection, region: str, table: str) -> list[_Traced]:
-    """One region's records of the table, in order of time. Warns of lost times."""
-    name = _resolve_table(connection, table)
-    traced = "select true from pg_trigger where tgrelid = %s::regclass and tgname = 'record_arrival'"
-    if not value(connection, traced, name):
-        raise BadInput(f"the table {name} is not traced in {region}", f"Call trace({table!r}) before you write.")
-    query = f"""select operation, content::text, content, ms, began_ms, met_trigger, replicated, subscription
-                from pghc.arrival where relation in ({_FAMILY}) or operation = 'TRACE' order by ms"""
-    records = [_Traced(*record) for record in connection.execute(query.encode(), [name])]
-    if not _is_complete(records):
-        _log.warning("%s has lost its times for %s, because its primary has crashed or was replaced.", region, name)
-    return records
-
-
-def _is_complete(records: Sequence[_Traced]) -> bool:
-    """Whether the region still has all that it has traced."""
-    return any(each.operation == "TRACE" for each in records)
-
-
-def _resolve_table(connection: Connection, table: str) -> str:
-    """The table's name in SQL. ``table`` is its exact name, or a name as SQL writes it, such as shop.book."""
-    for name in ("quote_ident(%s)", "%s"):
-        query = f"select oid::regclass::text from pg_class where oid = to_regclass({name}) and relkind in ('r', 'p')"
-        with suppress(psycopg.ProgrammingError, psycopg.NotSupportedError):  # SQL has no such name
-            if found := value(connection, query, table):
-                return str(found)
-    raise BadInput(f"not every primary has a table {table!r}", 'Name a table, not a view, such as "shop.book".')

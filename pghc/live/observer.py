@@ -116,7 +116,7 @@ class Observer:
             self._measure_round_trips,
         ]
         for region in topology.regions:
-            works.append(_PrimaryWatcher(self, self._views[region.name]).run)
+            works.append(_PrimaryWatcher(self, self._views[region.name], self._evidence).run)
             works += [partial(self._watch_replica, self._views[region.name], node) for node in region.databases]
         self._works = works
         self._threads: list[threading.Thread] = []
@@ -235,13 +235,7 @@ class Observer:
                         if self.wait(REPLICA) or not replica:
                             break
             except psycopg.Error as error:
-                self._failed(node, error)
-
-    def _failed(self, node: str, error: psycopg.Error) -> None:
-        """Report the server as silent if the error is an operational one, and pause before the next attempt."""
-        if isinstance(error, psycopg.OperationalError):  # other errors are answers, such as that a table is missing
-            self.silent(node)
-        self.wait(0.3)
+                _report_failure(self, node, error)
 
     def _watch_zookeepers(self) -> None:
         """Ask each ZooKeeper server for its role."""
@@ -329,10 +323,18 @@ class Observer:
             self.wait(DISTANCES)
 
 
+def _report_failure(observer: Observer, node: str, error: psycopg.Error) -> None:
+    """Report the server as silent if the error is an operational one, and pause before the next attempt."""
+    if isinstance(error, psycopg.OperationalError):  # other errors are answers, such as that a table is missing
+        observer.silent(node)
+    observer.wait(0.3)
+
+
 class _PrimaryWatcher:
     """Watches the primary of one region, also after a promotion."""
 
-    def __init__(self, observer: Observer, view: View) -> None:
+    def __init__(self, observer: Observer, view: View, evidence: Evidence) -> None:
+        self._evidence = evidence
         self._observer, self._view, self._node = observer, view, view.primary()
         self._seen, self._verified, self._answered = Seen(), 0, (0, 0)
         self._missing: list[int] = []
@@ -357,7 +359,7 @@ class _PrimaryWatcher:
                         if not observer.wait(NEWS):
                             list(connection.notifies(timeout=0.45, stop_after=1))
             except psycopg.Error as error:
-                observer._failed(self._node, error)
+                _report_failure(observer, self._node, error)
             except PghcError:  # the cluster is down
                 observer.wait(1.0)
 
@@ -386,7 +388,7 @@ class _PrimaryWatcher:
     def _read_new_rows(self, connection: BoundedConnection, seen: Seen, wanted: tuple[int, int]) -> list[Any]:
         """The new rows: if there are many, the multiples of a `stride`. Also the rows at which regions are compared."""
         before = self._seen
-        compared = {seen.mark, self._observer._evidence.common}
+        compared = {seen.mark, self._evidence.common}
         some = [*(n for n in compared if n <= seen.mark and n not in self._hashes), *self._missing]
         wanted = wanted if wanted != self._answered else (0, -1)
         if not some and seen.top == before.top and wanted[1] <= 0:

@@ -245,7 +245,7 @@ class Reader(Closing):
                 "lock table public.chain, pghc.request in access share mode"
             )
             now = copy(self)
-            now._held = connection
+            now._held = connection  # noqa: SLF001 (a copy of self)
             yield now
 
     def options(self, node: str) -> dict[str, Any]:

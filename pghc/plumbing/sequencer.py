@@ -27,7 +27,6 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Self
 
 from kazoo import exceptions as zk
 from kazoo.interfaces import IAsyncResult
@@ -219,7 +218,8 @@ class Sequencer(Closing):
                         if not filled:
                             break  # the entry was deleted
                 if end < first <= last:  # the remaining entries are not in this segment
-                    continues_in = self._load(deadline)._segment_of(first)
+                    self._load(deadline)
+                    continues_in = self._segment_of(first)
                     if continues_in == segment:
                         break  # there is no next segment yet
         return entries
@@ -281,13 +281,15 @@ class Sequencer(Closing):
                 if entry_exists and self._last_in(segment, parent, deadline) > position:
                     return position + 1
             except zk.NoNodeError:  # truncated, so the next segment exists
-                continues_in = self._load(deadline)._segment_of(position + 1)
+                self._load(deadline)
+                continues_in = self._segment_of(position + 1)
                 if continues_in == segment:
                     raise self._unavailable("watch the log") from None
                 return position - 1
             rotated = following.get(timeout=remaining(deadline))
             if rotated:
-                continues_in = self._load(deadline)._segment_of(position + 1)
+                self._load(deadline)
+                continues_in = self._segment_of(position + 1)
                 if continues_in != segment:
                     return position - 1
             return position
@@ -312,7 +314,7 @@ class Sequencer(Closing):
         Truncated and future positions are left out.
         """
         with self._guarded("read the log's times", timeout) as deadline:
-            oldest = self._load(deadline)._segments[0]
+            oldest = self._load(deadline)[0]
             asked = {}
             for position in positions:
                 if position > oldest.base:
@@ -409,7 +411,7 @@ class Sequencer(Closing):
     def truncate(self, below: int, timeout: float | None = None) -> int:
         """Delete ended segments without any position above ``below``. Returns how many."""
         with self._guarded("truncate the log", timeout) as deadline:
-            segments = self._load(deadline)._segments
+            segments = self._load(deadline)
             return truncation.truncate(self.client, segments, below, deadline)
 
     def size(self, timeout: float = 1.0) -> int | None:
@@ -448,7 +450,7 @@ class Sequencer(Closing):
         ``base``, positions up to there are skipped.
         """
         with self._guarded("rotate the log", timeout) as deadline:
-            segment = segment or self._load(deadline)._segments[-1]
+            segment = segment or self._load(deadline)[-1]
             with suppress(zk.NoNodeError, ValueError, LookupError, TypeError):  # or its content is not ours
                 # After ZooKeeper lost its data, this number may have another base
                 data, _ = self.client.get_async(segment.path).get(timeout=remaining(deadline))
@@ -463,12 +465,12 @@ class Sequencer(Closing):
                 begin.check(segment.path, 1)  # it has ended and still exists
                 begin.create(following.path, node_data(base=following.base))
                 begin.commit_async().get(timeout=remaining(deadline))
-            return self._load(deadline)._segments[-1]
+            return self._load(deadline)[-1]
 
     def next_segment(self, ended: Segment, timeout: float | None = None) -> None:
         """Use the segment after ``ended`` from now on, and begin it if it does not exist yet."""
         with self._guarded("find the log's next segment", timeout) as deadline:
-            current = self._load(deadline)._segments[-1]
+            current = self._load(deadline)[-1]
             if current.number <= ended.number:
                 self.rotate(ended, remaining(deadline))
 
@@ -479,8 +481,8 @@ class Sequencer(Closing):
         begin.create(_segment_path(1), node_data(base=0))
         begin.commit_async().get(timeout=remaining(deadline))
 
-    def _load(self, deadline: float) -> Self:
-        """Refresh the list of segments from this region's server. Returns this object."""
+    def _load(self, deadline: float) -> list[Segment]:
+        """Refresh the list of segments from this region's server, and return it."""
         try:
             names, log = self.client.get_children_async(LOG, include_data=True).get(timeout=remaining(deadline))
         except zk.NoNodeError:
@@ -506,7 +508,7 @@ class Sequencer(Closing):
                 self._seen = log.pzxid
                 self._known = {segment.number: segment for segment in segments}
                 self._segments = segments or self._segments
-        return self
+        return self._segments
 
     def _missing_log_error(self) -> ClusterError:
         return ClusterError(

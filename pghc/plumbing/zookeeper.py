@@ -19,20 +19,20 @@ import logging
 import socket
 import threading
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 from weakref import WeakSet
 
 from kazoo import exceptions as zk
 from kazoo.client import KazooClient
-from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
+from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.connection import ConnectionDropped, ConnectionHandler
 from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry, RetryFailedError
 from kazoo.security import make_digest_acl
 
 from pghc.errors import BadInput, Unavailable
+from pghc.plumbing._threads import UntracedThreads
 from pghc.plumbing.arguments import remaining
 from pghc.topology import Topology, View
 
@@ -74,18 +74,6 @@ _started_lock = threading.Lock()
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it warns at every reconnection; our errors say more
 
 
-class _UntracedThreads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
-    """Starts kazoo's threads so that they keep running at a breakpoint of JupyterLab's debugger.
-
-    Otherwise the session would expire.
-    """
-
-    def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
-        thread = super().spawn(func, *args, **kwargs)
-        thread.pydev_do_not_trace = True
-        return thread
-
-
 class _KazooConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
     """A connection loop for kazoo that restarts after an error, and reconnects after an answer out of order."""
 
@@ -111,7 +99,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
     """
 
     def __init__(self, **options: Any) -> None:
-        options.setdefault("handler", _UntracedThreads())
+        options.setdefault("handler", UntracedThreads())
         super().__init__(**options)
         self._connection = _KazooConnection(self, self._conn_retry.copy(), logger=self.logger)
 

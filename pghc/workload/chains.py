@@ -14,7 +14,7 @@ from psycopg import ProgrammingError
 from pghc.chain import Row
 from pghc.cluster import _drift_repair, _locks
 from pghc.cluster._chain import schema_drift, usage
-from pghc.cluster._chain.mesh import _disagree, reset, subscriber
+from pghc.cluster._chain.mesh import disagree, reset, subscriber
 from pghc.errors import Indefinite, PghcError, Unavailable
 from pghc.plumbing._threads import in_parallel
 from pghc.plumbing.mutex import Mutex
@@ -173,7 +173,7 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
                 if quiet > EQUAL_SECONDS or over:
                     return Settled(since, {}, now)
             elif quiet > still or over:
-                if all(now) and _disagree(region.reader for region in regions):  # replication stops at a fork
+                if all(now) and disagree(region.reader for region in regions):  # replication stops at a fork
                     return Settled(None, {}, now)
                 behind = _find_lagging_regions(regions, by_log=by_log)
                 if over or not behind:

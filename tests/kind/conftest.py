@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from pghc.cluster.kubernetes._damage import needs_up
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.errors import PghcError
 from pghc.workload.chains import begin_chain
@@ -41,7 +42,7 @@ def shown(request: pytest.FixtureRequest, running_kind: Kind, tmp_path_factory) 
             client.execute()
             yield Lesson(name, client)
     finally:
-        if running_kind._needs_up():  # a kernel that was killed has left a node cordoned, or a rollout
+        if needs_up(running_kind):  # a kernel that was killed has left a node cordoned, or a rollout
             running_kind.up()
 
 

@@ -10,7 +10,8 @@ from urllib.parse import unquote
 
 import pytest
 
-from pghc.cli.copies import CHECKOUT, RECORD, find
+from pghc._lesson_files.originals import CHECKOUT
+from pghc.cli.copies import RECORD, find
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.release import NEWEST, environment, older_releases_are_exhaustive
 

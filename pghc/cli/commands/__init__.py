@@ -14,7 +14,7 @@ import typer
 
 from pghc.cli import advice, interrupts, terminal
 from pghc.cli._version import own_version
-from pghc.cli.commands import _explore, chain, cluster, fault, foreground, own_tools, runs
+from pghc.cli.commands import _explore, _lessons, chain, cluster, fault, foreground, own_tools, runs
 from pghc.cli.commands.options import LADDER
 from pghc.errors import PghcError
 
@@ -46,8 +46,8 @@ app.command()(_explore.explore)
 app.command()(foreground.demo)
 app.command()(foreground.watch)
 app.command()(foreground.lab)
-app.command("lessons")(foreground._lessons)
-app.command("validate")(foreground._validate)
+app.command()(_lessons.lessons)
+app.command()(_lessons.validate)
 app.command(epilog=LADDER)(foreground.api)
 app.command()(runs.bench)
 

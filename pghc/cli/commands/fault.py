@@ -8,9 +8,10 @@ from typing import Annotated
 import typer
 
 from pghc.cli import servers, tools
+from pghc.cli._faults import CommandFaults
 from pghc.cli.commands.options import Directory, Where
 from pghc.cluster.backends import open_backend
-from pghc.faults.injection import Faults, _CommandFaults
+from pghc.faults.injection import Faults
 
 __all__ = ["cut", "kill", "lose", "partition", "pause", "random", "reset", "slow"]
 
@@ -27,7 +28,7 @@ def _faults(backend: str, directory: Path | None, server: str | None = None) -> 
     cluster = open_backend(backend, directory)
     if server:
         servers.check_server(cluster, server)
-    return _CommandFaults(cluster)
+    return CommandFaults(cluster)
 
 
 def cut(

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from pghc.cli import advice, copies, lessons, pages
+from pghc.cli import lessons, pages
 from pghc.cli.commands.options import (
     Directory,
     RegionArgument,
@@ -74,37 +74,6 @@ def lab(
     Ctrl-C stops JupyterLab, and the cluster if this command started it.
     """
     lessons.serve(chosen, port, browser, backend, directory)
-
-
-def _validate(
-    notebook: Annotated[Path, typer.Argument(exists=True, dir_okay=False, help="Your saved notebook.")],
-    handout: Annotated[
-        Path | None,
-        typer.Option(help="A folder with the unchanged assignment. Default: the hub's, or the built-in lesson."),
-    ] = None,
-) -> None:
-    """Mark your notebook before you hand it in. What this shows green earns its point. It resets your cluster."""
-    try:
-        from pghc._teaching.validation import validate
-    except ImportError as error:
-        raise advice.lacking("validating", error, "lab") from error
-    is_complete, report = validate(copies._originals(), notebook, handout)
-    typer.echo("\n".join(report))
-    raise typer.Exit(0 if is_complete else 1)
-
-
-def _lessons(
-    chosen: Annotated[
-        Path | None,
-        typer.Argument(metavar="DIRECTORY", help="Directory of your copy of the lessons. Default: ~/pghc-lessons."),
-    ] = None,
-) -> None:
-    """Make or update your copy of the lessons, and show your progress.
-
-    It counts the green checks in your saved files, and starts nothing. The copy has no outputs. A file that you changed
-    is kept, and its new version is put beside it.
-    """
-    lessons._copy_only(chosen)
 
 
 def api(

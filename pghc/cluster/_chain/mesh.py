@@ -24,7 +24,7 @@ SUBSCRIPTIONS = """(select s.oid, subname, subenabled, subslotname from pg_subsc
                     join pg_database d on d.oid = subdbid where datname = current_database())"""
 
 #: How many other regions read this primary's chain now.
-_STREAMS = """select count(*) from pg_stat_replication r join pg_replication_slots s on s.active_pid = r.pid
+STREAMS = """select count(*) from pg_stat_replication r join pg_replication_slots s on s.active_pid = r.pid
               where s.database = current_database() and r.state = 'streaming'"""
 
 #: One statement, so that a process that was paused before it does not disable the subscriptions of a later chain.
@@ -157,7 +157,7 @@ def wait_for_mesh(views: Sequence[View], *, timeout: float = 20.0) -> None:
     for view in views:
         with Primary(view, admin=True, timeout=timeout, connections=1) as store:
             for _ in polls(remaining(deadline)):
-                if (streams := store.rows(_STREAMS, what="watch replication")[0][0]) >= len(views) - 1:
+                if (streams := store.rows(STREAMS, what="watch replication")[0][0]) >= len(views) - 1:
                     break
             else:
                 what = f"{store.node}: {streams} of {len(views) - 1} regions read it again within {timeout:g} s"
@@ -168,10 +168,10 @@ def wait_for_mesh(views: Sequence[View], *, timeout: float = 20.0) -> None:
 def is_forked(views: Sequence[View]) -> bool:
     """Whether two regions hold different entries under one number. They then stop taking each other's rows."""
     with ExitStack() as closing:
-        return _disagree([closing.enter_context(Reader(view, view.primary(), connections=1)) for view in views])
+        return disagree([closing.enter_context(Reader(view, view.primary(), connections=1)) for view in views])
 
 
-def _disagree(readers: Iterable[Reader]) -> bool:
+def disagree(readers: Iterable[Reader]) -> bool:
     """Whether two of these servers have forked. A server that has no entry, or does not answer, is left out.
 
     Entries are linked by their hashes, so chains that differ anywhere also differ at the last number that all have.

@@ -8,7 +8,7 @@ import psycopg
 
 from pghc.cluster import _locks
 from pghc.cluster._chain import schema_drift
-from pghc.cluster._chain.mesh import _STREAMS, SUBSCRIPTIONS
+from pghc.cluster._chain.mesh import STREAMS, SUBSCRIPTIONS
 from pghc.cluster.connections import value
 from pghc.plumbing._direct import open_postgres
 from pghc.plumbing._lifetime import polls
@@ -28,7 +28,7 @@ _UNTOUCHED = f"""
       and (select bool_and(t.xmin = c.xmin and pg_relation_size(t.oid) = 0) from pg_class t
            where t.oid in ('public.chain'::regclass, 'pghc.request'::regclass, 'pghc.early'::regclass))
       and (select bool_and(subenabled) from {SUBSCRIPTIONS} s)
-      and ({_STREAMS}) = %s"""
+      and ({STREAMS}) = %s"""
 
 #: The transactions whose locks keep `pghc.begin` from truncating the tables, or from changing the cursor.
 _HOLDERS = """

@@ -21,6 +21,7 @@ from typing import Any
 
 from pghc.cluster import State, losses, topologies
 from pghc.cluster.kubernetes import programs
+from pghc.cluster.kubernetes._kubectl import kubectl_link
 from pghc.cluster.kubernetes.manifests import (
     PART_OF,
     REGION_LABEL,
@@ -264,15 +265,10 @@ class Access:
         ours = ("--kubeconfig", str(self.files / "kubeconfig"), "--context", f"kind-{self.cluster}")
         return programs.output(["kubectl", *arguments], seconds, ours, self._environment())
 
-    @property
-    def _kubectl_link(self) -> Path:
-        """The link to the kubectl that fits this cluster, which ``cluster/kubectl.sh`` makes."""
-        return self.files / "bin/kubectl"
-
     def _environment(self) -> dict[str, str]:
         """The environment of docker and kubectl, with this cluster's kubectl first on ``PATH``."""
         environment = programs.environment()
-        return environment | {"PATH": f"{self._kubectl_link.parent}{os.pathsep}{environment['PATH']}"}
+        return environment | {"PATH": f"{kubectl_link(self.files).parent}{os.pathsep}{environment['PATH']}"}
 
     def docker(self, *arguments: str, seconds: float = 60) -> str:
         """The output of docker. Raises `ClusterError`."""

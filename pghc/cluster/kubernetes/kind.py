@@ -21,9 +21,10 @@ from tempfile import NamedTemporaryFile
 from pghc.cluster import Progress, Status, default_directory, losses, topologies
 from pghc.cluster.failover import restoring
 from pghc.cluster.failover._backend import Replacing
-from pghc.cluster.kubernetes import _rollouts, programs, status
 from pghc.cluster.kubernetes import access as reading
-from pghc.cluster.kubernetes._new_pods import NewPods, pod_of
+from pghc.cluster.kubernetes import programs, status
+from pghc.cluster.kubernetes._kubectl import kubectl_link
+from pghc.cluster.kubernetes._new_pods import NewPods
 from pghc.cluster.kubernetes.access import ANSWER, PAUSED, SELECTOR, Access
 from pghc.cluster.kubernetes.gateways import writable
 from pghc.cluster.kubernetes.manifests import POD_NAME, STATE, VOLUMES, pod
@@ -71,7 +72,7 @@ def _use_plain_shell() -> None:
         os.environ.pop(name, None)
     if ipython := sys.modules.get("IPython.utils.process"):
         with suppress(AttributeError):
-            ipython.system.__self__._sh = None  # IPython remembers the shell of the first `!` line
+            ipython.system.__self__._sh = None  # noqa: SLF001 (IPython remembers the shell of the first `!` line)
 
 
 class Kind(Replacing):
@@ -91,7 +92,8 @@ class Kind(Replacing):
     def put_on_path(self) -> None:
         """Let kubectl, kind and psql work in this process's shells, on this cluster and without options."""
         before = os.environ.get("PATH", os.defpath).split(os.pathsep)
-        path = [str(programs.SCRIPTS / "bin"), str(self.access._kubectl_link.parent), *before, str(programs.built())]
+        kubectl = kubectl_link(self.access.files)
+        path = [str(programs.SCRIPTS / "bin"), str(kubectl.parent), *before, str(programs.built())]
         os.environ["PATH"] = os.pathsep.join(dict.fromkeys(path))
         os.environ["KUBECONFIG"] = str(self.access.files / "kubeconfig")
         os.environ.update(programs.NO_KUBERC)
@@ -325,22 +327,6 @@ class Kind(Replacing):
     def uncordon(self, region: str) -> None:
         self.kubectl("uncordon", self.access.machine(region))
 
-    def _needs_up(self) -> bool:
-        """Whether `up` has something to repair.
-
-        That is a missing kubectl, a cordoned node, a rollout, or a server that has its data and is stopped or paused.
-        """
-        if not self.access._kubectl_link.exists():
-            return True
-        if any(node.get("spec", {}).get("unschedulable") for node in self.access.get("nodes")):
-            return True
-        if _rollouts.needs_undoing(self.access):
-            return True
-        pods = self.access.get("pods")
-        if all(_serves(server, pods) for server in self.topology.nodes):
-            return False
-        return any(node.state in ("stopped", "paused") and not node.lack for node in self.status().nodes)
-
     def stop_node(self, region: str) -> None:
         """End the region's machine as a power cut would: no process gets a signal that it could handle."""
         self.access.docker("kill", self.access.machine(region))
@@ -381,12 +367,6 @@ class Kind(Replacing):
         name = self.access.pod(server)["metadata"]["name"]
         change = f"{PAUSED}=true" if paused else f"{PAUSED}-"
         self.kubectl("annotate", "pod", name, "-n", server.region, "--overwrite", change)
-
-
-def _serves(server: Node, pods: list[reading.Json]) -> bool:
-    """Whether the server's pod is Ready, and not paused."""
-    found = pod_of(server, pods)
-    return found is not None and reading.is_ready(found) and reading.state(found) == "running"
 
 
 def _wait_until(condition: Callable[[], bool], what: str, node: str, remedy: str = "") -> None:

@@ -38,6 +38,7 @@ class Creation:
         self, deployment: LocalDeployment, cluster: Cluster, tools: Tools, processes: Children, logs: Path
     ) -> None:
         self._deployment = deployment
+        self._patience = deployment._patience  # noqa: SLF001 (released)
         self._cluster = cluster
         self._tools = tools
         self._processes = processes
@@ -118,7 +119,7 @@ class Creation:
         node = self._cluster.topology.node(self._deployment.primaries[region])
         try:
             async with self._deployment.connection(node) as connection:
-                await self._deployment._patience.wait(bootstrap.make(connection, statements), None)
+                await self._patience.wait(bootstrap.make(connection, statements), None)
         except Stalled as stalled:
             raise ClusterError(f"{node.name}: no answer {stalled}", node=node.name) from None
         except psycopg.Error as error:

@@ -5,22 +5,19 @@ This is the client side. A supervisor process owns the servers (see `pghc.cluste
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 import signal
-import socket
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
 from itertools import repeat
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 import psycopg
 
-from pghc import errors
 from pghc._host import directories, environments, processes, resource_limits
 from pghc._host.server_programs import find_tools
 from pghc.cluster import NodeStatus, Progress, Status, _locks, losses, topologies
@@ -29,17 +26,16 @@ from pghc.cluster._chain.mesh import is_forked
 from pghc.cluster.failover import restoring
 from pghc.cluster.failover._backend import Replacing
 from pghc.cluster.local import _patience, migration
+from pghc.cluster.local._supervisor_client import ANSWER, OWNED, START, SupervisorClient, read_result
 from pghc.cluster.local.deployment import nodes_to_run
 from pghc.cluster.local.directory import Cluster, ClusterDirectory
 from pghc.cluster.local.launch import launch
 from pghc.cluster.probes import probe
 from pghc.cluster.wan import LinkState, LinkStatus
-from pghc.errors import ClusterError, NotRunning, PghcError, Unavailable
+from pghc.errors import ClusterError, Unavailable
 from pghc.plumbing._lifetime import polls
 from pghc.topology import Address, Node, Topology, View
 
-#: Seconds to wait for a supervisor's next line: while it starts servers, and after other requests.
-START, ANSWER = 150.0, 30.0
 #: Seconds until a server that does not answer counts as unreachable.
 PROBE = 4
 #: Bytes on disk that a new cluster needs for each Postgres server: 37 MB for the start, the rest for its log.
@@ -62,12 +58,6 @@ class Embedded(Replacing):
     every commit to disk; None keeps the current setting, which is off for a new cluster.
     """
 
-    #: A connection to each supervisor that this process owns, by the supervisor's key. When the connection closes, the
-    #: cluster ends. It belongs to the process, not to an object, because a notebook assigns its variables again.
-    _owned: ClassVar[dict[str, socket.socket]] = {}
-    #: The same for the clusters that another process has started, and that this one keeps running.
-    _joined: ClassVar[dict[str, socket.socket]] = {}
-
     name = "embedded"
 
     #: Has no effect; released programs may set it.
@@ -81,11 +71,12 @@ class Embedded(Replacing):
         owner: bool = False,
         durable: bool | None = None,
         _ends_with: int | None = None,  # the id of another process, with which a cluster that `up` starts ends
-        _shared: bool = False,  # other processes may join this owner, with `_share`
+        _shared: bool = False,  # other processes may join this owner, with `SupervisorClient.share`
     ) -> None:
         self.durable = durable
         self.news: list[str] = []  # what the user should know after `up`
         self._files = ClusterDirectory(directories.place(directory))
+        self._supervisor = SupervisorClient(self._files.directory)
         self._wanted = topology
         self._owner = owner
         self._ends_with = _ends_with
@@ -95,7 +86,7 @@ class Embedded(Replacing):
     def owned(self) -> bool:
         """Whether the cluster ends with this process."""
         supervisor = self._files.supervisor()
-        return supervisor is not None and supervisor["key"] in self._owned
+        return supervisor is not None and supervisor["key"] in OWNED
 
     @property
     def directory(self) -> Path:
@@ -123,38 +114,26 @@ class Embedded(Replacing):
         else:
             supervisor = self._start_supervisor(progress)
         request = {"op": "up", "owner": self._owner} | ({} if running else {"repairs": True, "shared": self._shared})
-        with self._open_request(supervisor, request) as (answers, connection):
+        with self._supervisor.open_request(supervisor, request) as (answers, connection):
             try:
-                new = _read_result(answers, progress).get("new", False)
+                new = read_result(answers, progress).get("new", False)
             except ClusterError:
                 if not running:  # the supervisor ends by itself, with all servers
                     with self._files.locked(20):
                         pass
                 raise
             if self._owner and not running:
-                self._owned[supervisor["key"]] = connection.dup()
+                OWNED[supervisor["key"]] = connection.dup()
             try:
                 if not new:
                     self._repair_patiently(progress)
             finally:
                 if not running:
                     with suppress(ClusterError):
-                        self._ask("repaired")
+                        self._supervisor.ask("repaired")
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
             self.news += migration.carry(older, views, find_tools(progress), progress)
-
-    def _share(self) -> None:
-        """If another notebook has started the cluster, keep it running until this process has ended, too."""
-        supervisor = self._files.supervisor()
-        if supervisor is None or supervisor["key"] in self._owned | self._joined:
-            return
-        with (
-            suppress(ClusterError),  # an earlier version's supervisor does not know the request
-            self._open_request(supervisor, {"op": "share"}, ANSWER) as (answers, connection),
-        ):
-            if _read_result(answers, quiet):
-                self._joined[supervisor["key"]] = connection.dup()
 
     def _repair_patiently(self, progress: Progress) -> None:
         """Repair, and again if a server's answer comes too late only because the machine is overloaded."""
@@ -163,7 +142,7 @@ class Embedded(Replacing):
                 return self._repair(progress)
             except (ClusterError, Unavailable) as error:
                 is_late = isinstance(error, Unavailable) or isinstance(error.__cause__, psycopg.OperationalError)
-                if not is_late or self._needs_up():
+                if not is_late or self._supervisor.needs_up():
                     raise
                 failure = error
         raise failure
@@ -187,13 +166,9 @@ class Embedded(Replacing):
             return
         if changed or is_forked([self.view(name) for name in self.topology.names]):
             with suppress(ClusterError):  # an earlier version's supervisor does not know the question
-                self._ask("replicas", START)
+                self._supervisor.ask("replicas", START)
         else:
-            self._ask("streams", START)
-
-    def _needs_up(self) -> bool:
-        """Whether a server that has its data is stopped or paused. Raises `NotRunning`."""
-        return any(node["state"] in ("stopped", "paused") and not node["lack"] for node in self._ask("nodes"))
+            self._supervisor.ask("streams", START)
 
     def _changed_by_hand(self) -> list[schema_drift.Changes]:
         """The changes that were made by hand, for each primary that has any."""
@@ -211,8 +186,8 @@ class Embedded(Replacing):
         self._files.check_machine()
         if supervisor := self._files.supervisor():
             with suppress(ClusterError):
-                self._ask("down")
-            if owned := self._owned.pop(supervisor["key"], None):
+                self._supervisor.ask("down")
+            if owned := OWNED.pop(supervisor["key"], None):
                 owned.close()
         if not self._files.holds_cluster() and not supervisor:  # programs that work in data/ are the user's
             return
@@ -243,7 +218,7 @@ class Embedded(Replacing):
         if supervisor is None or cluster is None or not supervisor["views"]:
             stopped = [NodeStatus(node.name, node.region, node.role, "stopped", False) for node in nodes.values()]
             return Status(self.name, str(self.directory), False, stopped, [])
-        known = self._ask("nodes")
+        known = self._supervisor.ask("nodes")
         views = {name: self.view(name) for name in topology.names}
         with ThreadPoolExecutor(len(nodes)) as pool:
             parts = [losses.in_its_part(topology.node(each["name"]), each["primary"]) for each in known]
@@ -270,7 +245,7 @@ class Embedded(Replacing):
         """The addresses and passwords for clients in that region. Raises `NotRunning`, `BadInput`."""
         supervisor, cluster = self._files.supervisor(), self._files.cluster()
         if supervisor is None or cluster is None or not supervisor["views"]:
-            raise self._not_running()
+            raise self._supervisor.not_running()
         name = cluster.topology.region(region).name
         addresses = {node: Address(*at) for node, at in supervisor["views"][name].items()}
         return View(name, cluster.topology, addresses, cluster.credentials, supervisor["primaries"])
@@ -283,51 +258,51 @@ class Embedded(Replacing):
 
     def kill(self, node: str) -> None:
         """kill -9 of the server and all its processes. Returns when they are gone."""
-        self._ask("kill", node=node)
+        self._supervisor.ask("kill", node=node)
 
     def _start_as_it_is(self, node: str, lacks: dict[str, str]) -> None:
         """Ask the supervisor to start the server with its present data."""
-        self._ask("start", START, node=node)
+        self._supervisor.ask("start", START, node=node)
 
     def pause(self, node: str) -> None:
-        self._ask("pause", node=node)
+        self._supervisor.ask("pause", node=node)
 
     def _resume(self, node: str) -> None:
-        self._ask("resume", START, node=node)
+        self._supervisor.ask("resume", START, node=node)
 
     # CanReplace, and what `pghc.cluster.failover` needs for it
 
     def lose(self, name: str) -> None:
         """Kill a server or a region's servers (kill -9), and delete their data."""
         for node in nodes_of(self.topology, name):
-            self._ask("lose", node=node)
+            self._supervisor.ask("lose", node=node)
 
     def lacking(self) -> dict[str, str]:
-        lacking: dict[str, str] = self._ask("lacking")
+        lacking: dict[str, str] = self._supervisor.ask("lacking")
         return lacking
 
     def retire(self, node: str) -> bool:
-        return bool(self._ask("retire", node=node))
+        return bool(self._supervisor.ask("retire", node=node))
 
     def appoint(self, region: str, node: str) -> None:
-        self._ask("appoint", region=region, node=node)
+        self._supervisor.ask("appoint", region=region, node=node)
 
     def copy(self, node: str, source: str, *, primary: bool = False) -> None:
-        self._ask("copy", START, node=node, source=source, primary=primary)
+        self._supervisor.ask("copy", START, node=node, source=source, primary=primary)
 
     def restart(self, node: str) -> None:
-        self._ask("restart", START, node=node)
+        self._supervisor.ask("restart", START, node=node)
 
     def set_link(
         self, source: str, target: str, *, delay_ms: float | None = None, state: LinkState | None = None
     ) -> None:
-        self._ask("set_link", source=source, target=target, delay_ms=delay_ms, state=state)
+        self._supervisor.ask("set_link", source=source, target=target, delay_ms=delay_ms, state=state)
 
     def links(self) -> Sequence[LinkStatus]:
-        return [LinkStatus(**link) for link in self._ask("links")]
+        return [LinkStatus(**link) for link in self._supervisor.ask("links")]
 
     def heal_links(self) -> None:
-        self._ask("heal_links")
+        self._supervisor.ask("heal_links")
 
     def log(self, node: str) -> Path:
         """The file that a server's log goes to."""
@@ -389,39 +364,6 @@ class Embedded(Replacing):
                 "Free some space, or choose another --dir.",
             )
 
-    def _ask(self, operation: str, patience: float = ANSWER, **arguments: Any) -> Any:
-        """Have the supervisor run an operation, and return its result."""
-        supervisor = self._files.supervisor()
-        if supervisor is None:
-            raise self._not_running()
-        with self._open_request(supervisor, {"op": operation, **arguments}, patience) as (answers, _):
-            return _read_result(answers, quiet)
-
-    @contextmanager
-    def _open_request(
-        self, supervisor: dict[str, Any], request: dict[str, Any], patience: float = START
-    ) -> Iterator[tuple[Iterator[bytes], socket.socket]]:
-        """Send a request to the supervisor. Yields the lines of its answer, and the connection."""
-        try:
-            with socket.create_connection(("127.0.0.1", supervisor["port"]), timeout=patience) as connection:
-                connection.sendall(json.dumps({"key": supervisor["key"], **request}).encode() + b"\n")
-                with connection.makefile("rb") as answers:
-                    yield answers, connection
-        except TimeoutError as error:
-            raise ClusterError(
-                f"the supervisor, process {supervisor['pid']}, did not answer {request['op']!r} within {patience:g} s",
-                "`pghc down` ends it.",
-            ) from error
-        except OSError as error:
-            raise ClusterError(f"the supervisor, process {supervisor['pid']}, is gone: {error}") from error
-
-    def _not_running(self) -> NotRunning:
-        try:
-            self._files.check_machine()
-        except ClusterError as error:
-            return NotRunning(error.what, error.remedy)
-        return NotRunning(f"no cluster runs in {self.directory}", "Start it with `pghc up`.")
-
     # Status of one node
 
     def _node_status(self, node: Node, known: dict[str, Any], view: View, seconds: float) -> NodeStatus:
@@ -457,18 +399,3 @@ def nodes_of(topology: Topology, name: str) -> list[str]:
 def _shape(topology: Topology) -> list[tuple[str, int]]:
     """The name and replica count of each region, for comparing topologies."""
     return [(region.name, region.replicas) for region in topology.regions]
-
-
-def _read_result(answers: Iterator[bytes], progress: Progress) -> Any:
-    """The result in the last line of the answers. Raises the error in it."""
-    for line in answers:
-        answer = json.loads(line)
-        if "progress" in answer:
-            progress(answer["progress"])
-        elif "error" in answer:
-            error = answer["error"]
-            kind: type[PghcError] = getattr(errors, error["kind"], ClusterError)
-            raise kind(error["what"], error["remedy"], node=error["node"])
-        else:
-            return answer["result"]
-    raise ClusterError("the supervisor ended before it had answered", "Its log says why.")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 
 import psycopg
@@ -39,6 +39,7 @@ class Readiness:
 
     def __init__(self, deployment: LocalDeployment, _is_new: Callable[[], bool] = lambda: False) -> None:
         self._deployment = deployment
+        self._patience = deployment._patience  # noqa: SLF001 (released)
         self._is_new = _is_new
 
     async def answers(self, node: Node) -> bool:
@@ -114,27 +115,13 @@ class Readiness:
 
         port = self._deployment.address(node.name, first_service(node.role)).port
         try:
-            await self._deployment._patience.wait(until(is_ready), process, listens=lambda: not is_free(port))
+            await self._patience.wait(until(is_ready), process, listens=lambda: not is_free(port))
         except Stalled as stalled:
             raise ClusterError(
                 f"{node.name} {missing} {stalled}; the end of its log:\n{tail(process.written())}",
                 "Is a link cut, or another server down? `pghc status` shows it.",
                 node=node.name,
             ) from None
-
-    async def _unless_one_dies(self, work: Awaitable[None], servers: Mapping[str, Process]) -> None:
-        """Wait for ``work``. Raises `ClusterError` as soon as one of the ``servers`` has ended. It may add some."""
-        task = asyncio.ensure_future(work)
-        try:
-            while not task.done():
-                for name, process in servers.items():
-                    if not process.running:
-                        self._check_alive(self._deployment.topology.node(name), process)
-                await asyncio.wait([task], timeout=0.5)
-        finally:
-            task.cancel()
-            await asyncio.wait([task])  # it ends the programs that it has started
-        task.result()
 
     def _check_alive(self, node: Node, process: Process) -> None:
         """Raise `ClusterError` if the server has ended, or did not get one of its ports."""
@@ -168,7 +155,7 @@ class Readiness:
 
         async with self._deployment.connection(node) as connection:
             try:
-                await self._deployment._patience.wait(until(all_read), None)
+                await self._patience.wait(until(all_read), None)
             except Stalled as stalled:
                 raise ClusterError(
                     f"{node.name}: only {streams} of {expected} readers of its log have come {stalled}",

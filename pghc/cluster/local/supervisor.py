@@ -38,12 +38,12 @@ from pghc._host.remedies import remedy
 from pghc._host.server_programs import Tools
 from pghc.cluster import State, losses
 from pghc.cluster.local import _jupyter, places
+from pghc.cluster.local._cluster_readiness import ClusterReadiness
 from pghc.cluster.local._patience import LIMIT_SECONDS
 from pghc.cluster.local.creation import Creation
 from pghc.cluster.local.deployment import LocalDeployment
 from pghc.cluster.local.directory import BEAT_SECONDS, Cluster, ClusterDirectory, lock_within
 from pghc.cluster.local.ports import PortTakenError
-from pghc.cluster.local.readiness import Readiness
 from pghc.cluster.wan import Wan
 from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.plumbing._lifetime import polls
@@ -73,7 +73,7 @@ class Supervisor:
         self._servers: dict[str, Process] = {}
         self._deployment = LocalDeployment(cluster, tools, self._processes, files.logs)
         self._creation = Creation(self._deployment, cluster, tools, self._processes, files.logs)
-        self._readiness = Readiness(self._deployment, _is_new=lambda: not self._cluster.complete)
+        self._readiness = ClusterReadiness(self._deployment, _is_new=lambda: not self._cluster.complete)
         self._wan: Wan | None = None
         self._key = secrets.token_urlsafe(32)
         self._port = 0
@@ -143,7 +143,7 @@ class Supervisor:
     async def _cold_start(self, say: Say) -> None:
         for attempt in range(1, ATTEMPTS + 1):
             try:
-                await self._readiness._unless_one_dies(self._try_cold_start(say), self._servers)
+                await self._readiness.unless_one_dies(self._try_cold_start(say), self._servers)
             except PortTakenError:
                 await self._stop_servers()
                 if attempt == ATTEMPTS:
@@ -462,7 +462,7 @@ class Supervisor:
     async def _wait_for_streams(self, *, between_regions: bool = True) -> None:
         running = {name: process for name, process in self._servers.items() if process.running}
         wait = partial(self._readiness.wait_for_streams, running=running, between_regions=between_regions)
-        await self._readiness._unless_one_dies(together(map(wait, self._cluster.topology.names)), running)
+        await self._readiness.unless_one_dies(together(map(wait, self._cluster.topology.names)), running)
 
     async def _stop_servers(self) -> None:
         topology = self._cluster.topology

@@ -18,7 +18,8 @@ from textwrap import dedent
 from types import FunctionType
 from typing import TYPE_CHECKING, ParamSpec, Protocol
 
-from pghc.errors import BadInput, ClusterError, PghcError, Unavailable, _users_frames, raised
+from pghc._user_code import users_frames
+from pghc.errors import BadInput, ClusterError, PghcError, Unavailable, raised
 from pghc.lab._cells.versions import newest
 from pghc.lab._checking.captured_prints import excerpt, held_back, is_graded
 from pghc.lab._checking.disturbances import Surroundings
@@ -299,7 +300,7 @@ def _red_result(error: BaseException, answers: list[object]) -> Result:
 
 def _readers_exception(error: BaseException | None) -> BaseException | None:
     """The error or the first of its causes that has passed through the reader's code."""
-    while error is not None and (isinstance(error, Wrong) or not _users_frames(error)):
+    while error is not None and (isinstance(error, Wrong) or not users_frames(error)):
         error = error.__cause__
     return error
 

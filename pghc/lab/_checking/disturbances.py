@@ -13,6 +13,7 @@ from time import process_time, time
 from typing import Any, NamedTuple
 
 from pghc.cluster import Backend
+from pghc.cluster.local._supervisor_client import SupervisorClient
 from pghc.cluster.local.embedded import Embedded
 from pghc.errors import NotRunning, PghcError
 from pghc.faults._ledger import JournalEntry, Ledger, address_of
@@ -135,7 +136,7 @@ class _ClusterWatch:
         if not isinstance(self._backend, Embedded):
             return []
         topology = self._backend.topology
-        servers = self._backend._ask("nodes")  # noqa: SLF001 (a public class gets no member for our own use)
+        servers = SupervisorClient(self._backend.directory).ask("nodes")
         return [server for server in servers if topology.node(server["name"]).role != "api"]
 
     def _process_ids(self) -> dict[str, int | None]:

@@ -30,7 +30,7 @@ T = TypeVar("T")
 CONNECT_SECONDS = 30
 
 
-class Ended(BaseException):
+class CheckOver(BaseException):
     """The check is over. A reader's ``except Exception`` does not catch this, so an endless loop ends, too."""
 
 
@@ -61,7 +61,7 @@ class WatchedClient:
     def call(self, call: str, send: Callable[[], T], *, changes: bool = False) -> T:
         """The result of ``send``, unless an interruption is due."""
         if self._ended:
-            raise Ended
+            raise CheckOver
         self.calls += 1
         if changes:
             self.changes += 1
@@ -111,7 +111,7 @@ class WatchedClient:
     def reconnect(self) -> None:
         """Replace the connection to Postgres, as the restart of a process does."""
         if self._ended:
-            raise Ended
+            raise CheckOver
         close_between_statements(self.connection)
         self.connection = connect_watched(self, self._conninfo)
 

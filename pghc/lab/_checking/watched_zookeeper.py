@@ -17,7 +17,7 @@ from kazoo.exceptions import KazooException
 from kazoo.protocol.states import ZnodeStat
 
 from pghc.lab._checking.steps import as_written, brief
-from pghc.plumbing.zookeeper import _UntracedThreads
+from pghc.plumbing._threads import UntracedThreads
 
 T = TypeVar("T")
 
@@ -59,7 +59,7 @@ def _run_in_kazoo(work: Callable[[], T]) -> T:
         _thread.is_in_kazoo = False
 
 
-class _MarkingHandler(_UntracedThreads):
+class _MarkingHandler(UntracedThreads):
     """A kazoo handler that marks its threads as kazoo's own, so that their requests bypass the watcher."""
 
     def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:

@@ -10,9 +10,10 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.patches import Patch, Rectangle
 
+from pghc.lab._more_colours import TERMS
 from pghc.lab._raft.entries import RaftEntry
 from pghc.lab._raft.moments import Moment, ShownServer
-from pghc.lab.colours import _TERMS, GREY, INK, RED
+from pghc.lab.colours import GREY, INK, RED
 from pghc.lab.plots._marks import legend_below
 from pghc.lab.plots.base import Plot
 
@@ -166,7 +167,7 @@ def _draw_entry(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed
     if not entry.request:
         axes.text(index + 0.5, row, "snap-\nshot", ha="center", va="center", fontsize=7, color="#666666")
         return
-    tint = _TERMS[(entry.term - 1) % len(_TERMS)]
+    tint = TERMS[(entry.term - 1) % len(TERMS)]
     edge, width = (INK, 2.2) if committed else (GREY, 0.8)
     axes.add_patch(Rectangle((index + 0.06, row - 0.4), 0.88, 0.8, facecolor=tint, edgecolor=edge, linewidth=width))
     axes.text(index + 0.5, row - 0.01, entry.request, ha="center", fontsize=8.5, color=INK)

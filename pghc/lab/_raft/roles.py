@@ -9,8 +9,9 @@ from typing import Any, NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.patches import Patch
 
+from pghc.lab._more_colours import FAULT, TERMS
 from pghc.lab._raft.moments import RaftDelivery, RoleChange
-from pghc.lab.colours import _FAULT, _TERMS, GREY, INK
+from pghc.lab.colours import GREY, INK
 from pghc.lab.plots._marks import bridge, key, legend_below, write
 from pghc.lab.plots.base import HALO, Plot, bare
 
@@ -18,8 +19,8 @@ from pghc.lab.plots.base import HALO, Plot, bare
 _BARS: dict[str, tuple[float, dict[str, Any]]] = {
     "follower": (0.07, {"facecolor": GREY}),
     "candidate": (0.2, {"facecolor": "white", "edgecolor": INK, "hatch": "////"}),
-    "leader": (0.2, {"facecolor": _TERMS[3], "edgecolor": INK}),
-    "killed": (0.2, {"facecolor": _FAULT}),
+    "leader": (0.2, {"facecolor": TERMS[3], "edgecolor": INK}),
+    "killed": (0.2, {"facecolor": FAULT}),
 }
 #: A bar needs this share of the figure's width for its label.
 _LABELLED_SHARE = 0.13

@@ -12,7 +12,7 @@ from pghc.errors import raised
 from pghc.lab._checking.checking import checker
 from pghc.lab._checking.faults import Interruption
 from pghc.lab._checking.harness import CheckCase
-from pghc.lab._checking.interruptible_clients import Ended, WatchedClient, clients_of, move_to_new_folder
+from pghc.lab._checking.interruptible_clients import CheckOver, WatchedClient, clients_of, move_to_new_folder
 from pghc.lab._checking.numbering_trials import Trials
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
@@ -111,7 +111,7 @@ def _try_retry(retry: Callable[[Send, int], object], endings: Sequence[Ending], 
     def send(request_id: str) -> object:
         sent.append(request_id)
         if len(sent) > len(needed) + 1:
-            raise Ended
+            raise CheckOver
         if len(sent) > len(needed):  # a result also ends a loop that catches every error
             case.note(f"send({request_id!r}) is called")
             return _RESULTS[0]
@@ -123,7 +123,7 @@ def _try_retry(retry: Callable[[Send, int], object], endings: Sequence[Ending], 
 
     try:
         found = repr(retry(send, len(endings)))
-    except (NotCommitted, MaybeCommitted, Ended) as error:
+    except (NotCommitted, MaybeCommitted, CheckOver) as error:
         found = type(error).__name__
     except NotImplementedError:
         raise

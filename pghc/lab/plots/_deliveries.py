@@ -13,7 +13,8 @@ from math import copysign
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from pghc.lab.colours import _FAULT, _HELD, _PLAIN, COLOURS, GREY, INK, RED
+from pghc.lab._more_colours import FAULT, HELD, PLAIN
+from pghc.lab.colours import COLOURS, GREY, INK, RED
 from pghc.lab.plots._hold_back import held_back, wait_keys
 from pghc.lab.plots._marks import Point, arrow, bridge, key, legend_below, write
 from pghc.lab.plots.base import HALO, Plot
@@ -101,7 +102,7 @@ class _DeliveryRun:
         if self._fault:
             row, back = self._regions.index(self._reader), self._first_arrival - STEP
             axes.hlines(row, -1.5, back, color="white", linewidth=3, linestyle=(0, (2, 1)))
-            ground = {"boxstyle": "round,pad=0.4", "color": _FAULT}
+            ground = {"boxstyle": "round,pad=0.4", "color": FAULT}
             write(axes, self._fault, ((back - 1.5) / 2, row), (0, 0), 10, ha="center", va="center", bbox=ground)
         for message in self._writes:
             sent = self._point(message.origin, message.seen[message.origin])
@@ -131,7 +132,7 @@ class _DeliveryRun:
                 times.append(f"travels for {_duration(arrived - message.seen[message.origin])}")
             if message.label in self._held:
                 times.append(f"is held back for {_duration(message.seen[self._reader] - arrived)}")
-            write(axes, "\n".join(times), (0, row), (13, -7), 8, _PLAIN, va="top", linespacing=1)
+            write(axes, "\n".join(times), (0, row), (13, -7), 8, PLAIN, va="top", linespacing=1)
         axes.set_xlim(-0.15, 1)
         axes.set_ylim(len(self.delivered) + 0.9, 0.1)
         axes.set_axis_off()
@@ -142,7 +143,7 @@ class _DeliveryRun:
         arrived = delivered = self._point(self._reader, message.seen[self._reader])
         if message.label in self._held:
             arrived = self._point(self._reader, self._held[message.label])
-            axes.hlines(arrived[1], arrived[0], delivered[0], color=_HELD, linewidth=9)
+            axes.hlines(arrived[1], arrived[0], delivered[0], color=HELD, linewidth=9)
             axes.plot(*arrived, "o", color="white", markeredgecolor=colour, markersize=7, zorder=4)
             drop = 12 + 10 * (list(self._held).index(message.label) % 2)  # neighbouring labels would overlap
             write(axes, f"{self._writes.index(message) + 1} is held back", arrived, (-8, -drop), va="top")

@@ -7,8 +7,9 @@ from collections.abc import Mapping, Sequence
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
+from pghc.lab._more_colours import PLAIN
 from pghc.lab._register import Call, contradicting_reads, explanation, linearization
-from pghc.lab.colours import _PLAIN, GREY, INK, RED
+from pghc.lab.colours import GREY, INK, RED
 from pghc.lab.plots._marks import legend_below, write
 from pghc.lab.plots.base import HALO, Plot, bare
 
@@ -63,7 +64,7 @@ def _draw(axes: Axes, calls: Sequence[Call], order: Sequence[Call] | None) -> No
     wrong = contradicting_reads(calls) if order is None else []
     for call in calls:
         lane = clients.index(call.client)
-        _draw_call(axes, call, places, -lane, RED if call in wrong else _PLAIN)
+        _draw_call(axes, call, places, -lane, RED if call in wrong else PLAIN)
     if order:
         heights = [-clients.index(call.client) for call in order]
         moments = _moments(order, places)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from pghc.lab.colours import _HELD
+from pghc.lab._more_colours import HELD
 from pghc.lab.plots._marks import write
 from pghc.lab.writes import Message
 
@@ -20,7 +20,7 @@ def held_back(messages: Sequence[Message]) -> dict[tuple[str, str], float]:
     held = {}
     for place, message in enumerate(messages):
         for region, arrived in message.arrived.items():
-            if region in message._without_trigger:
+            if region in message._without_trigger:  # noqa: SLF001 (released)
                 continue
             delivered = message.seen.get(region, arrived)
             earlier = [before.seen[region] for before in messages[:place] if region in before.seen]
@@ -31,7 +31,7 @@ def held_back(messages: Sequence[Message]) -> dict[tuple[str, str], float]:
 
 def draw_wait(axes: Axes, label: str, arrived: float, delivered: float, height: float, colour: str) -> None:
     """Draw a write's hold-back as a bar along a region's line, from its arrival to its delivery."""
-    axes.plot([arrived, delivered], [height, height], color=_HELD, linewidth=8, solid_capstyle="butt")
+    axes.plot([arrived, delivered], [height, height], color=HELD, linewidth=8, solid_capstyle="butt")
     axes.plot(arrived, height, "o", color="white", markeredgecolor=colour, markeredgewidth=1.5, markersize=8, zorder=4)
     axes.plot(delivered, height, "|", color=colour, markersize=14, markeredgewidth=2, zorder=4)
     text = f"{label} is held back for {delivered - arrived:,.0f} ms"
@@ -41,4 +41,4 @@ def draw_wait(axes: Axes, label: str, arrived: float, delivered: float, height: 
 def wait_keys() -> list[tuple[Line2D, str]]:
     """The bar of `draw_wait`, for a legend."""
     meaning = "has arrived, but is held back"
-    return [(Line2D([], [], color=_HELD, linewidth=8, solid_capstyle="butt", label=meaning), meaning)]
+    return [(Line2D([], [], color=HELD, linewidth=8, solid_capstyle="butt", label=meaning), meaning)]

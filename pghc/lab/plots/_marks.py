@@ -13,7 +13,8 @@ from matplotlib.path import Path
 from matplotlib.typing import ColorType
 
 from pghc.chain import Row
-from pghc.lab.colours import _PLAIN, COLOURS, INK
+from pghc.lab._more_colours import PLAIN
+from pghc.lab.colours import COLOURS, INK
 
 Point = tuple[float, float]
 
@@ -21,7 +22,7 @@ Point = tuple[float, float]
 def colour_of(name: str, regions: Sequence[str]) -> str:
     """The colour of the region with which ``name`` begins, or a neutral one."""
     matches = [region for region in regions if name.startswith(region)]
-    return COLOURS[regions.index(max(matches, key=len))] if matches else _PLAIN
+    return COLOURS[regions.index(max(matches, key=len))] if matches else PLAIN
 
 
 def write(axes: Axes, text: str, at: Point, offset: Point, size: float = 8, colour: str = INK, **style: Any) -> None:

@@ -10,9 +10,9 @@ from matplotlib.ticker import MaxNLocator
 from pghc.lab._broadcast_properties import Delivered, first_broken
 from pghc.lab.colours import COLOURS, GREY, INK, MARKERS
 from pghc.lab.election import Observation
+from pghc.lab.plots._elections import draw_fault, draw_leaders
 from pghc.lab.plots._marks import colour_of, legend_below, write
 from pghc.lab.plots.base import Plot, bare
-from pghc.lab.plots.sequence import _draw_fault, _draw_leaders
 
 
 def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: Delivered) -> Plot:
@@ -23,8 +23,8 @@ def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: De
     end = max([seen.ended, *(each.seconds for each in seen.given)])
     leaders.sharex(counts)
     leaders.tick_params(labelbottom=False)
-    _draw_leaders(leaders, regions, seen.leaders, end)
-    _draw_fault(counts, seen, fault)
+    draw_leaders(leaders, regions, seen.leaders, end)
+    draw_fault(counts, seen, fault)
     _draw_counts(counts, regions, seen)
     _draw_totals(counts, seen, len(sent), delivered, end)
     _draw_sequences(sequences, delivered)

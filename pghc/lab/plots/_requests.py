@@ -8,10 +8,11 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 
 from pghc.errors import BadInput
-from pghc.lab.colours import _PLAIN, GREY, INK
+from pghc.lab._more_colours import PLAIN
+from pghc.lab.colours import GREY, INK
 from pghc.lab.plots._marks import bridge, key, legend_below, write
+from pghc.lab.plots._spacetime_drawing import draw_lanes
 from pghc.lab.plots.base import HALO, Plot, bare
-from pghc.lab.plots.spacetime import _draw_lanes
 
 #: A column holds an event, or one request with its reply. With more columns, the labels would overlap.
 MOST_COLUMNS = 16
@@ -20,7 +21,7 @@ _ROUND_TRIP = 0.76
 _PHASE_SHADES = ("#F4F4F4", "#E6E6E6")
 
 
-class _Request(NamedTuple):
+class _TracedRequest(NamedTuple):
     sender: str
     text: str
     replies: dict[str, str]
@@ -35,7 +36,7 @@ class _Phase(NamedTuple):
     name: str
 
 
-_Record = _Request | _LocalEvent | _Phase
+_Record = _TracedRequest | _LocalEvent | _Phase
 
 
 class MessageTrace:
@@ -49,7 +50,7 @@ class MessageTrace:
 
         ``replies``: by process, its reply. The figure shows True as "yes", and False or None as "no".
         """
-        self._records.append(_Request(sender, text, {name: _as_text(reply) for name, reply in replies.items()}))
+        self._records.append(_TracedRequest(sender, text, {name: _as_text(reply) for name, reply in replies.items()}))
 
     def event(self, process: str, text: str) -> None:
         """Record a step within one process. ``text`` continues the name of the process, as in "decides"."""
@@ -77,7 +78,7 @@ class MessageTrace:
 
         plot = Plot(max(9, 0.7 * columns), 1.9 + 0.7 * len(heights))
         axes = plot.subplots()
-        _draw_lanes(axes, heights)
+        draw_lanes(axes, heights)
         _draw_records(axes, records, heights)
         has_phases = any(isinstance(record, _Phase) for record in records)
         axes.set_yticks(list(heights.values()), list(heights))
@@ -88,7 +89,7 @@ class MessageTrace:
         bare(axes)
         keys = [key("a request", colour=INK), key("its reply, labelled where it begins", colour=GREY)]
         if events := [_in_words(record) for record in records if isinstance(record, _LocalEvent)]:
-            keys.append(key("an event in one process", "o", _PLAIN, 8))
+            keys.append(key("an event in one process", "o", PLAIN, 8))
             title = f"{title}: {', then '.join(events)}"
         if len(records) < len(self._records):
             title += " (only the beginning of the run)"
@@ -105,7 +106,7 @@ def _as_text(reply: object) -> str:
 def _columns(record: _Record) -> int:
     if isinstance(record, _Phase):
         return 0
-    return max(len(record.replies), 1) if isinstance(record, _Request) else 1
+    return max(len(record.replies), 1) if isinstance(record, _TracedRequest) else 1
 
 
 def _that_fit(records: Sequence[_Record]) -> Sequence[_Record]:
@@ -121,7 +122,7 @@ def _that_fit(records: Sequence[_Record]) -> Sequence[_Record]:
 def _processes(record: _Record) -> list[str]:
     if isinstance(record, _Phase):
         return []
-    return [record.sender, *record.replies] if isinstance(record, _Request) else [record.process]
+    return [record.sender, *record.replies] if isinstance(record, _TracedRequest) else [record.process]
 
 
 def _in_words(record: _Record) -> str:
@@ -142,16 +143,16 @@ def _draw_records(axes: Axes, records: Sequence[_Record], heights: Mapping[str, 
             frame = ("data", "axes fraction")
             write(axes, record.name, (column, 1), (5, -5), 10, xycoords=frame, va="top", fontweight="bold")
             phases += 1
-        elif isinstance(record, _Request):
+        elif isinstance(record, _TracedRequest):
             _draw_request(axes, record, column, heights)
         else:
             x, y = column + 0.5, heights[record.process]
-            axes.plot(x, y, "o", color=_PLAIN, markersize=8, zorder=4)
+            axes.plot(x, y, "o", color=PLAIN, markersize=8, zorder=4)
             _label(axes, record.text.replace(" ", "\n", 1), x, y, is_below=y == min(heights.values()), weight="bold")
         column += _columns(record)
 
 
-def _draw_request(axes: Axes, request: _Request, first_column: int, heights: Mapping[str, float]) -> None:
+def _draw_request(axes: Axes, request: _TracedRequest, first_column: int, heights: Mapping[str, float]) -> None:
     """Draw a round trip to each receiver. The labels are on the side of a line where these arrows are not."""
     home = heights[request.sender]
     for column, (receiver, reply) in enumerate(request.replies.items(), first_column):

@@ -1,5 +1,7 @@
 """The layout of a space-time diagram: the position and label of each mark, and the diagram's text. Pure."""
 
+# ruff: noqa: SLF001 (`Message` is released)
+
 from __future__ import annotations
 
 import math

@@ -14,11 +14,12 @@ from matplotlib.figure import Figure
 from matplotlib.patheffects import withStroke
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
 
-from pghc.lab.colours import _FAULT, INK
+from pghc.lab._more_colours import FAULT
+from pghc.lab.colours import INK
 from pghc.lab.plots._marks import write
 
 HALO = [withStroke(linewidth=2.5, foreground="white")]  # keeps a label legible over a line
-SHADES = (_FAULT, "#F8F1E9")  # of different brightness, so that they also differ in black and white
+SHADES = (FAULT, "#F8F1E9")  # of different brightness, so that they also differ in black and white
 
 
 class Plot(Figure):

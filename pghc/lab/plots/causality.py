@@ -10,7 +10,8 @@ import networkx as nx
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from pghc.lab.colours import _PLAIN, GREY, INK, RED
+from pghc.lab._more_colours import PLAIN
+from pghc.lab.colours import GREY, INK, RED
 from pghc.lab.plots._happens_before_layout import Edge, Event, WrongOrder, lay_out
 from pghc.lab.plots._marks import arrow, bridge, key, legend_below, write
 from pghc.lab.plots.base import HALO, Plot, bare
@@ -59,7 +60,7 @@ def happens_before(
     axes.set_xlabel("later events are further right, not to scale", fontsize=9)
     axes.margins(x=0.1)
     axes.set_ylim(-len(lanes) + 0.25, 0.6)
-    keys = [key("an event", "o", _PLAIN, 9), key("a message"), key("the next event on a line", colour=GREY)]
+    keys = [key("an event", "o", PLAIN, 9), key("a message"), key("the next event on a line", colour=GREY)]
     if diagram.wrong_orders:
         keys.append(key("shown in the wrong order", "X", RED, 9))
     rule = "A happens before B if a path of arrows leads from A to B. With no path either way, they are concurrent."
@@ -78,7 +79,7 @@ def _draw_wrong_order(axes: Axes, order: WrongOrder) -> None:
 
 
 def _draw_event(axes: Axes, event: Event) -> None:
-    colour, ink = (RED, RED) if event.is_wrong else (_PLAIN, INK)
+    colour, ink = (RED, RED) if event.is_wrong else (PLAIN, INK)
     offset = (0, 9) if event.has_label_above else (0, -17)
     axes.plot(event.at.x, event.at.y, "o", color=colour, markersize=11, zorder=3)
     write(axes, event.name, event.at, offset, 9, ink, ha="center", path_effects=HALO, zorder=4)
@@ -196,7 +197,7 @@ def _draw_panel(axes: Axes, bars: Sequence[_Bar], lanes: Sequence[str]) -> None:
 
 def _draw_bar(axes: Axes, bar: _Bar) -> None:
     height = -bar.lane_index
-    colour, width, tick_width = (RED, 5, 2) if bar.is_wrong else (_PLAIN, 3, 1)
+    colour, width, tick_width = (RED, 5, 2) if bar.is_wrong else (PLAIN, 3, 1)
     axes.plot(
         [bar.start, bar.end],
         [height, height],

@@ -11,7 +11,8 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
-from pghc.lab.colours import _FAULT, _PLAIN, GREY, INK, RED, STYLES
+from pghc.lab._more_colours import FAULT, PLAIN
+from pghc.lab.colours import GREY, INK, RED, STYLES
 from pghc.lab.plots._marks import colour_of
 from pghc.lab.plots.base import Plot, bare, shade
 
@@ -37,14 +38,14 @@ def _draw_steps(
     for number, (name, series) in enumerate(values.items()):
         heard = [math.nan if mute else value for value, mute in zip(series, silent.get(name) or [False] * len(series),
                  strict=True)]  # fmt: skip
-        axes.step(seconds, heard, where="post", color=_PLAIN, linestyle=STYLES[number % 5], linewidth=1.8,
+        axes.step(seconds, heard, where="post", color=PLAIN, linestyle=STYLES[number % 5], linewidth=1.8,
                   label=name)  # fmt: skip
         if any(silent.get(name, ())):  # the other lines would cover the gap in this one
             bar = [0.015 * (number + 1) if mute else math.nan for mute in silent[name]]
             axes.plot(
                 seconds,
                 bar,
-                color=_PLAIN,
+                color=PLAIN,
                 linewidth=6,
                 solid_capstyle="butt",
                 transform=axes.get_xaxis_transform(),
@@ -127,7 +128,7 @@ def _draw_server(axes: Axes, name: str, answers: Mapping[float, int], outages: S
             axes.axvline(second, color=GREY, linewidth=0.8, linestyle=":")
         if outage.server == name:
             points[outage.begin] = math.nan
-            axes.axvspan(outage.begin, outage.end, color=_FAULT, zorder=0)
+            axes.axvspan(outage.begin, outage.end, color=FAULT, zorder=0)
             middle = (outage.begin + outage.end) / 2
             axes.text(middle, 0.5, "no answer", ha="center", fontsize=9, transform=axes.get_xaxis_transform())
     times = sorted(points)
@@ -184,7 +185,7 @@ def times_given(sequences: Mapping[str, Sequence[int]], heading: str = "") -> Pl
         left_out = [number for number in range(1, max(given, default=0) + 1) if number not in count]
         for number, times in count.items():
             bad = times > 1
-            axes.plot([number] * times, range(1, times + 1), "X" if bad else "o", color=RED if bad else _PLAIN,
+            axes.plot([number] * times, range(1, times + 1), "X" if bad else "o", color=RED if bad else PLAIN,
                       markersize=7, linestyle="none")  # fmt: skip
         for number in left_out:
             axes.plot(number, 0.2, "|", color=RED, markersize=12, markeredgewidth=2.5)

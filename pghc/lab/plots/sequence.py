@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import pairwise
 
-from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
-from pghc.lab.colours import _FAULT, COLOURS, INK, MARKERS
+from pghc.lab.colours import COLOURS, INK, MARKERS
 from pghc.lab.election import Observation
-from pghc.lab.plots._marks import legend_below, write
+from pghc.lab.plots._elections import draw_fault, draw_leaders
+from pghc.lab.plots._marks import legend_below
 from pghc.lab.plots.base import HALO, Plot, bare, shade
 
 __all__ = ["sequence"]
@@ -24,8 +23,8 @@ def sequence(regions: Sequence[str], seen: Observation, fault: str) -> Plot:
     plot = Plot(9, 5)
     strip, axes, clients = plot.subplots(3, sharex=True, height_ratios=[1, 8, 0.8 * len(regions)])
     end = max([seen.ended, *(each.seconds for each in seen.given)])
-    _draw_leaders(strip, regions, seen.leaders, end)
-    _draw_fault(axes, seen, fault)
+    draw_leaders(strip, regions, seen.leaders, end)
+    draw_fault(axes, seen, fault)
     shade(clients, [(seen.in_force, seen.ended, "")])
     for index, region in enumerate(regions):
         given = [each for each in seen.given if each.region == region]
@@ -57,23 +56,3 @@ def sequence(regions: Sequence[str], seen: Observation, fault: str) -> Plot:
     leaders = ", then ".join(region or "none" for _, region in seen.leaders)
     heading = f"During the fault, {', and '.join(said)}"
     return plot.state(heading, f"Fault: {fault}. {len(seen.given)} numbers over time. Leader: {leaders}")
-
-
-def _draw_fault(axes: Axes, seen: Observation, fault: str) -> None:
-    """Shade the time in which the fault was certainly in force, and hatch the time that it took to cause it."""
-    shade(axes, [(seen.in_force, seen.ended, fault)])
-    write(axes, "the repair begins", (seen.ended, 0), (3, 4), xycoords=("data", "axes fraction"))
-    if seen.in_force - seen.began > 0.02 * seen.ended:
-        label = "the fault begins at some point in this time"
-        axes.axvspan(seen.began, seen.in_force, fc="white", ec=_FAULT, hatch="///", zorder=0, label=label)
-
-
-def _draw_leaders(axes: Axes, regions: Sequence[str], leaders: Sequence[tuple[float, str | None]], end: float) -> None:
-    for (first, region), (last, _) in pairwise([*leaders, (end, None)]):
-        colour = COLOURS[regions.index(region)] if region else "white"
-        axes.axvspan(first, last, color=colour, alpha=0.35, linewidth=0)
-        if last - first > 0.06 * end:
-            axes.text((first + last) / 2, 0.5, region or "election", ha="center", va="center", fontsize=8)
-    axes.set_yticks([0.5], ["ZooKeeper's leader"])
-    axes.tick_params(left=False, bottom=False, labelsize=9)
-    axes.spines[:].set_visible(False)

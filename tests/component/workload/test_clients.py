@@ -320,7 +320,7 @@ def caught_up(monkeypatch: pytest.MonkeyPatch, *scripts: Callable[[int], int | N
             return []
 
     monkeypatch.setattr(chains, "_WatchedPrimary", Stands)
-    monkeypatch.setattr(chains, "_disagree", lambda _readers: False)
+    monkeypatch.setattr(chains, "disagree", lambda _readers: False)
     monkeypatch.setattr(chains, "time", SimpleNamespace(monotonic=lambda: clock[0], sleep=sleep))
     settled = chains.catch_up(VIEWS[: len(scripts)], limit=0.3, still=10, by_log=True)
     return clock[0], settled

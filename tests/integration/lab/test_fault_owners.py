@@ -12,6 +12,7 @@ import pytest
 
 from pghc import Lab
 from pghc._host import directories
+from pghc.cluster.local._supervisor_client import SupervisorClient
 from pghc.faults import _overlap
 from pghc.faults._ledger import Ledger
 from pghc.lab._checking.checking import Wrong, checker
@@ -25,7 +26,7 @@ NOTEBOOK = """
 import contextlib, os, sys
 from pghc import Lab
 from pghc.cluster.local.embedded import Embedded
-from pghc.faults.injection import _CommandFaults
+from pghc.cli._faults import CommandFaults
 def forked_child():
     if os.fork() == 0:
         sys.stdin.read()
@@ -61,7 +62,7 @@ def changed_links(cluster):
 
 
 def state(cluster, name):
-    return next(node["state"] for node in cluster._ask("nodes") if node["name"] == name)
+    return next(node["state"] for node in SupervisorClient(cluster.directory).ask("nodes") if node["name"] == name)
 
 
 def guards_of(fault):
@@ -93,7 +94,7 @@ def test_a_fault_that_has_lost_its_guard_too_ends_with_the_next_fault(cluster):
 
 
 def test_the_fault_of_a_killed_command_stays(cluster):
-    with other_program(cluster, SLOW.replace("faults", "_CommandFaults(lab.backend)")) as other:
+    with other_program(cluster, SLOW.replace("faults", "CommandFaults(lab.backend)")) as other:
         kill_with_descendants(other)
     until("its record is gone", lambda: not Ledger(cluster).faults(), 120)
     assert changed_links(cluster) == [(900, "open")]

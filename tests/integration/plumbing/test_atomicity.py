@@ -378,7 +378,7 @@ def test_a_log_whose_segments_are_gone_is_not_begun_anew(views: dict[str, View],
     assert sequencer.truncate(sequencer.tip()) >= 1
     mark, stat = sequencer.client.get(LOG)
     assert stat.version > unmarked
-    assert json.loads(mark)["first"] == sequencer._load(time.monotonic() + 5)._segments[0].number
+    assert json.loads(mark)["first"] == sequencer._load(time.monotonic() + 5)[0].number
     for name in sequencer.client.get_children(LOG):
         sequencer.client.delete(f"{LOG}/{name}", recursive=True)
     try:

@@ -7,7 +7,8 @@ import os
 import pytest
 
 from pghc._jupyter.reopening import LessonFiles
-from pghc.cli import copies, lessons
+from pghc._lesson_files.originals import originals
+from pghc.cli import _own_copy, copies
 from pghc.cli._progress import progress_lines
 from pghc.lab._checking.checking import Result
 from pghc.lab._notebook.progress_line import VANISHES
@@ -73,7 +74,7 @@ def test_after_a_solved_lesson_comes_the_next_even_if_an_earlier_one_is_open(cop
 
 
 def test_after_the_last_lesson_comes_an_earlier_one_that_is_open(copy):
-    last = max(copies._originals().glob("*/*.ipynb")).name.partition("-")[0]
+    last = max(originals().glob("*/*.ipynb")).name.partition("-")[0]
     work(copy, last, *[GREEN] * 9)
     page = opened(copy)
     assert "✓ |" in page
@@ -163,7 +164,7 @@ def test_no_other_page_gets_the_progress(copy):
 
 def test_pghc_lessons_prints_the_same_for_each_lesson(copy, capsys):
     work(copy, "01", GREEN)
-    lessons._copy_only(copy)
+    _own_copy.update_and_report(copy)
     said = " ".join(capsys.readouterr().out.split())
     assert "01 · Causality 1 of 1 ✓ 02 · The hash chain not begun" in said
     assert "Continue with 02 · The hash chain (1-core/02-chain.ipynb)." in said

@@ -10,7 +10,8 @@ import nbformat
 import pytest
 from course import read_assignments
 
-from pghc.cli.copies import CHECKOUT, update
+from pghc._lesson_files.originals import CHECKOUT
+from pghc.cli.copies import update
 
 NOTEBOOK = "project/project-raft.ipynb"
 SERVER = "project/raft.py"

@@ -10,7 +10,7 @@ from pghc.errors import BadInput
 from pghc.lab._replicated_changes import PastHold, _departure
 from pghc.lab.colours import RED
 from pghc.lab.plots import Message, Plot
-from pghc.lab.plots.spacetime import _replication
+from pghc.lab.plots._spacetime_drawing import replication
 
 US, EU, AP = REGIONS = ["us-east", "eu-west", "ap-south"]
 
@@ -65,7 +65,7 @@ def test_an_empty_trace_is_refused() -> None:
 
 def test_concurrent_writes_have_no_wrong_order() -> None:
     first = Message("A", US, {US: 0, EU: 900, AP: 950})
-    plot = _replication(REGIONS, [first, Message("B", EU, {EU: 100, US: 140, AP: 165})], [])
+    plot = replication(REGIONS, [first, Message("B", EU, {EU: 100, US: 140, AP: 165})], [])
     assert plot.heading == "B was made before A had reached eu-west"
     assert RED not in {text.arrowprops["color"] for text in plot.axes[0].texts if text.arrowprops}
 
@@ -73,7 +73,7 @@ def test_concurrent_writes_have_no_wrong_order() -> None:
 def test_a_skipped_change_has_its_mark_and_a_hold_its_bar() -> None:
     insert = Message("insert", US, {US: 1000, EU: 1040, AP: 1900})
     update = Message("update", EU, {EU: 1100, US: 1140}, _skipped={AP: 1165})
-    plot = _replication(REGIONS, [insert, update], [(990, 1500, "held"), (0, 500, "long ago")])
+    plot = replication(REGIONS, [insert, update], [(990, 1500, "held"), (0, 500, "long ago")])
     assert plot.heading == "ap-south skipped update"
     assert [tuple(line.get_xydata()[0]) for line in plot.axes[0].lines if line.get_marker() == "v"] == [(165, -2)]
     assert [(bar.get_x(), bar.get_width()) for [bar] in plot.axes[0].containers] == [(-10, 510)]

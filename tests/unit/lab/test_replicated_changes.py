@@ -7,25 +7,25 @@ import pytest
 
 from pghc.cluster._own_database.arrival import Arrival
 from pghc.cluster._own_database.lifecycle import subscription
-from pghc.lab import _first_arrival, tracing
+from pghc.lab import _first_arrival, _replicated_changes
 from pghc.lab._replicated_changes import changes
-from pghc.lab.tracing import _Traced
+from pghc.lab._traced_rows import TracedChange
 
 US, EU = "us-east", "eu-west"
-TRACE = _Traced("TRACE", "", None, 0, 0, None, None, None)
+TRACE = TracedChange("TRACE", "", None, 0, 0, None, None, None)
 
 
 def record(operation, ms, origin=None):
     """A change of the row with the key 1. ``origin``: the other region from which it came."""
     row = {"id": 1}
-    return _Traced(operation, json.dumps(row), row, ms, ms, None, bool(origin), origin and subscription(origin))
+    return TracedChange(operation, json.dumps(row), row, ms, ms, None, bool(origin), origin and subscription(origin))
 
 
 @pytest.fixture
 def conclude(monkeypatch):
     def conclude(records, stopped=()):
-        monkeypatch.setattr(tracing, "_records", lambda _connection, region, _table: records[region])
-        monkeypatch.setattr(tracing, "_resolve_table", lambda _connection, table: table)
+        monkeypatch.setattr(_replicated_changes, "read_records", lambda _connection, region, _table: records[region])
+        monkeypatch.setattr(_replicated_changes, "resolve_table", lambda _connection, table: table)
         monkeypatch.setattr(_first_arrival, "last_ms", lambda *_: 0)
         primary = MagicMock(execute=lambda *_: [("id",)])
         links = Arrival(held=(), stopped=dict.fromkeys(stopped, ()), waiting=())

@@ -9,14 +9,14 @@ from collections.abc import Iterator
 from functools import partial
 from types import CodeType, FunctionType, ModuleType
 
-from pghc.errors import _OURS
+from pghc._user_code import OUR_FOLDERS
 
-_OUR_FOLDERS = tuple(f"{folder}/" for folder in _OURS)
+_OUR_PREFIXES = tuple(f"{folder}/" for folder in OUR_FOLDERS)
 
 
 def is_readers(file: str) -> bool:
     """Whether the file is the reader's own, and not one of this package, of a library or of Python."""
-    return not file.startswith(_OUR_FOLDERS) and "-packages/" not in file
+    return not file.startswith(_OUR_PREFIXES) and "-packages/" not in file
 
 
 def parts_of(answer: object) -> list[object]:

@@ -28,6 +28,7 @@ from pghc.cluster.backends import open_backend
 from pghc.cluster.kubernetes import _new_pods, causes, clusters, programs
 from pghc.cluster.kubernetes import kind as backend
 from pghc.cluster.kubernetes import status as looking
+from pghc.cluster.kubernetes._damage import needs_up
 from pghc.cluster.kubernetes.access import Access
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests import REGION_LABEL, control_node_port, node_port
@@ -502,7 +503,7 @@ def test_the_backend_and_a_lessons_shell_use_the_kubectl_that_up_has_chosen(stag
     stage.kubectl("echo of the user")
     stage._program("fitting", "echo chosen")
     kind = Kind("x")
-    assert kind._needs_up()
+    assert needs_up(kind)
     with patch.dict(os.environ):
         kind.put_on_path()  # a lesson does that before the cluster exists
         (kind.access.files / "bin").mkdir(parents=True)

@@ -9,6 +9,7 @@ import pytest
 
 from pghc._host.processes import Children, Command, kill
 from pghc.cluster.local import _patience, supervisor
+from pghc.cluster.local._cluster_readiness import ClusterReadiness
 from pghc.cluster.local._patience import Patience, Stalled
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.local.readiness import Readiness
@@ -64,10 +65,10 @@ def test_only_progress_extends_a_wait_up_to_the_limit(tmp_path, monkeypatch, scr
 def test_a_server_that_dies_ends_the_wait_for_any_other_and_no_deleted_data_is_named(tmp_path):
     name = "us-east-zookeeper"
     deployment = Mock(topology=load(), ports={name: {}}, last_words=lambda process: process.written())
-    readiness = Readiness(deployment, _is_new=lambda: True)
+    readiness = ClusterReadiness(deployment, _is_new=lambda: True)
 
     async def wait():
-        await readiness._unless_one_dies(asyncio.sleep(20), {name: start("echo broken; exit 3", tmp_path)})
+        await readiness.unless_one_dies(asyncio.sleep(20), {name: start("echo broken; exit 3", tmp_path)})
 
     with pytest.raises(ClusterError, match=rf"(?s){name} did not start \(exit code 3\).*broken$"):
         asyncio.run(wait())
@@ -86,7 +87,7 @@ def test_a_client_hears_of_a_long_start_until_the_limit(monkeypatch):
 def test_a_late_answer_is_awaited_again_only_on_a_busy_machine(monkeypatch, load_per_core, one_is_dead, attempts):
     set_load(monkeypatch, load_per_core)
     monkeypatch.setattr(_patience, "polls", lambda *_: range(3))
-    backend = Mock(_needs_up=lambda: one_is_dead, _repair=Mock(side_effect=Unavailable("too late")))
+    backend = Mock(_supervisor=Mock(needs_up=lambda: one_is_dead), _repair=Mock(side_effect=Unavailable("too late")))
     with pytest.raises(Unavailable):
         Embedded._repair_patiently(backend, print)
     assert backend._repair.call_count == attempts
