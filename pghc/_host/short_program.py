@@ -18,11 +18,13 @@ def run(
     cwd: str | Path | None = None,
     uid: int | None = None,
     own_session: bool = False,
+    stdin: str | None = None,
 ) -> subprocess.CompletedProcess[str]:
-    """The program's exit code and its two outputs. It gets no input, and is killed if this call is interrupted.
+    """The program's exit code and its two outputs. It is killed if this call is interrupted.
 
     ``env``: None gives it all our variables. ``uid``: the user to run it as. With ``own_session``, the terminal's
-    Ctrl-C does not reach it, and its children are killed with it. Raises `OSError`, `subprocess.TimeoutExpired`.
+    Ctrl-C does not reach it, and its children are killed with it. ``stdin``: its whole input.
+    Raises `OSError`, `subprocess.TimeoutExpired`.
     """
     with subprocess.Popen(
         command,
@@ -31,7 +33,7 @@ def run(
         user=uid,
         group=uid,
         extra_groups=None if uid is None else [],
-        stdin=subprocess.DEVNULL,
+        stdin=subprocess.DEVNULL if stdin is None else subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -39,7 +41,7 @@ def run(
         start_new_session=own_session,
     ) as process:
         try:
-            output, errors = process.communicate(timeout=seconds)
+            output, errors = process.communicate(stdin, timeout=seconds)
         except BaseException:
             if own_session:
                 with suppress(ProcessLookupError):  # it has just ended

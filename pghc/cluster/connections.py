@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -12,6 +11,7 @@ from kazoo.exceptions import KazooException
 
 from pghc.cluster import _locks
 from pghc.errors import ClusterError, Unavailable
+from pghc.plumbing._lifetime import polls
 from pghc.plumbing.connections import BoundedConnection, libpq_options, one_line
 from pghc.plumbing.zookeeper import LOST, Client, connect
 from pghc.topology import View
@@ -98,8 +98,6 @@ def value(connection: Connection, query: str, *parameters: Any) -> Any:
 
 def until_none(connection: Connection, count: str, parameter: str, what: str) -> None:
     """Repeat the query ``count`` until it finds no process of ``what``. Raises `ClusterError`."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while value(connection, count, parameter):
-        if time.monotonic() > deadline:
-            raise ClusterError(f"{what} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")
-        time.sleep(0.005)  # there is no notification of a process's end
+    # There is no notification of a process's end
+    if all(value(connection, count, parameter) for _ in polls(PATIENCE_SECONDS, 0.005)):
+        raise ClusterError(f"{what} did not stop within {PATIENCE_SECONDS:g} s", "Try again.")

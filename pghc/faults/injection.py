@@ -8,7 +8,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -18,6 +17,7 @@ from pghc.errors import ClusterError
 from pghc.faults import _ownership
 from pghc.faults._actions import act, require_ability
 from pghc.faults._ledger import Ledger, Opener, OpenFault
+from pghc.plumbing._lifetime import polls
 
 #: Seconds for retries when a lost server is replaced.
 PERSIST = _ownership.PERSIST
@@ -29,11 +29,11 @@ def wait_until_recovered(backend: Backend, timeout: float) -> None:
     A server answers as soon as its fault has ended, but an election may follow. For example, a leader that was paused
     calls itself leader until it notices its successor.
     """
-    deadline = time.monotonic() + timeout
-    while trouble := _why_not_recovered(backend.status()):
-        if time.monotonic() > deadline:
-            raise ClusterError(f"{timeout:g} s after the last fault, {trouble}", "`pghc status` shows why.")
-        time.sleep(0.2)
+    for _ in polls(timeout, 0.2):
+        trouble = _why_not_recovered(backend.status())
+        if not trouble:
+            return
+    raise ClusterError(f"{timeout:g} s after the last fault, {trouble}", "`pghc status` shows why.")
 
 
 def _why_not_recovered(status: Status) -> str:

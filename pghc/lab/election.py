@@ -102,12 +102,12 @@ def observe(
 
     def wait_until(condition: Callable[[], object], limit: float = ELECTION_SECONDS) -> None:
         """Wait for the condition, or return without an error after ``limit`` seconds."""
-        deadline = now() + limit
-        while not condition() and now() < deadline:
+        for _ in polls(limit, 0.05):
+            if condition():
+                return
             for thread in threads:
                 if thread.done():
                     thread.result()  # raises the error of the reader's function
-            time.sleep(0.05)
 
     def served_after(moment: float) -> int:
         """How many regions have got a number since then."""

@@ -21,6 +21,7 @@ from pghc.live.elsewhere import for_any_terminal
 from pghc.live.events import make
 from pghc.live.observer import Observer
 from pghc.live.stream import Stream
+from pghc.plumbing._lifetime import polls
 from pghc.workload import runs
 from pghc.writers import NAMES
 
@@ -107,9 +108,9 @@ class Control:
         with self._lock:
             self._closed = True  # a run that was ordered and has not started does not start
         self.stop()
-        deadline = time.monotonic() + 30
-        while self._running and time.monotonic() < deadline:
-            time.sleep(0.05)
+        for _ in polls(30, 0.05):
+            if not self._running:
+                break
         for pool in (self._pool, self._links):
             pool.shutdown(wait=False, cancel_futures=True)
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
 
 import psycopg
 
 from pghc.cluster._chain.mesh import SUBSCRIPTIONS, subscriber, subscription
+from pghc.plumbing._threads import in_parallel_to_end
 from pghc.plumbing.reader import Reader
 from pghc.topology import View
 
@@ -182,8 +182,7 @@ def summary(differences: Sequence[str]) -> str:
 
 def find(views: Sequence[View]) -> list[Changes]:
     """The changes on each view's primary. Raises `Unavailable`."""
-    with ThreadPoolExecutor() as pool:
-        return list(pool.map(_find, views))
+    return in_parallel_to_end(_find, views)
 
 
 def _find(view: View) -> Changes:

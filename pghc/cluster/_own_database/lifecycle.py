@@ -33,6 +33,7 @@ from pghc.cluster._chain.mesh import SUBSCRIPTIONS, drop_subscription
 from pghc.cluster._own_database import abandoned_logins, prepared_transactions, schemas
 from pghc.cluster.connections import PATIENCE_SECONDS, Connection, connected, until_none, value, zookeeper
 from pghc.errors import BadInput, ClusterError, Unavailable
+from pghc.plumbing._lifetime import polls
 from pghc.plumbing._threads import in_parallel_to_end
 from pghc.plumbing.zookeeper import MAX_SESSION_SECONDS
 from pghc.topology import View
@@ -317,14 +318,14 @@ def _subscribe(view: View, connection: Connection, name: str) -> None:
 
 def _wait_for_readers(view: View, connection: Connection, name: str) -> None:
     """Wait until all subscriptions have logged in here, so that the first row takes no longer than later ones."""
-    deadline = time.monotonic() + LINK_SECONDS
     idle = "select array(select slot_name::text from pg_replication_slots where database = %s and not active)"
-    while slots := value(connection, idle, name):
-        if time.monotonic() > deadline:
-            late = ", ".join(other for other in _other_regions(view) if slot(name, other) in slots)
-            what = f"{late} did not connect to {view.primary()} within {LINK_SECONDS:g} s, so no database was created"
-            raise ClusterError(what, "End the fault (see `pghc status`), and try again.", node=view.primary())
-        time.sleep(0.02)  # a slot sends no notification
+    for _ in polls(LINK_SECONDS):  # a slot sends no notification
+        slots = value(connection, idle, name)
+        if not slots:
+            return
+    late = ", ".join(other for other in _other_regions(view) if slot(name, other) in slots)
+    what = f"{late} did not connect to {view.primary()} within {LINK_SECONDS:g} s, so no database was created"
+    raise ClusterError(what, "End the fault (see `pghc status`), and try again.", node=view.primary())
 
 
 def _end_all_work(view: View, name: str) -> None:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
@@ -18,6 +17,7 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
+from pghc._host import short_program
 from pghc._host.server_programs import Tools
 from pghc.chain import ROOT, Row, link
 from pghc.cluster import Progress, topologies
@@ -152,20 +152,11 @@ def _dump(data: Path, target: Path, tools: Tools) -> Path:
     """
     quoted = str(target).replace("'", "''")
     command: list[str | Path] = [tools.postgres / "postgres", "--single", "-c", "exit_on_error=on", "-D", data, "pghc"]
-    done = subprocess.run(
-        command,
-        input=" ".join(_COPY.format(quoted).split()).encode() + b"\n",
-        cwd=data,
-        env={"LC_ALL": "C", "PATH": os.defpath},
-        capture_output=True,
-        timeout=DUMP,
-        check=False,
-        user=tools.uid,
-        group=tools.uid,
-        extra_groups=None if tools.uid is None else [],
-    )
+    statement = " ".join(_COPY.format(quoted).split())  # a line's end would end it
+    environment = {"LC_ALL": "C", "PATH": os.defpath}
+    done = short_program.run(command, DUMP, environment, cwd=data, uid=tools.uid, stdin=f"{statement}\n")
     if done.returncode:
-        raise ClusterError(f"the chain in {data} could not be read: {done.stderr.decode(errors='replace')[-500:]}")
+        raise ClusterError(f"the chain in {data} could not be read: {done.stderr[-500:]}")
     return target
 
 

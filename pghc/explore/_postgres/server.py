@@ -13,7 +13,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -24,6 +23,7 @@ from pghc._host import Progress, free_ports, nameless_user, postgres_settings, p
 from pghc.errors import ClusterError
 from pghc.explore._postgres.server_log import LINE_PREFIX
 from pghc.explore._postgres.temporary_folder import guarded_folder
+from pghc.plumbing._lifetime import polls
 from pghc.plumbing.connections import libpq_options
 from pghc.topology import LIBPQ
 
@@ -158,12 +158,13 @@ def _process(
 
 
 def _wait_until_ready(server: ScratchServer, postgres: subprocess.Popen[bytes]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
     status = server.folder / "data/postmaster.pid"
-    while not (status.exists() and b"\nready" in status.read_bytes()):  # as pg_ctl does it
-        if postgres.poll() is not None or time.monotonic() > deadline:
-            raise _start_error(_end_of_log(server))
-        time.sleep(0.01)
+    for _ in polls(PATIENCE_SECONDS, 0.01):
+        if status.exists() and b"\nready" in status.read_bytes():  # as pg_ctl does it
+            return
+        if postgres.poll() is not None:
+            break
+    raise _start_error(_end_of_log(server))
 
 
 def _end_of_log(server: ScratchServer) -> str:

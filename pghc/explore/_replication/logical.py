@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from itertools import permutations
@@ -19,6 +18,7 @@ from pghc.explore._postgres.database import ScratchDatabase
 from pghc.explore._postgres.server import NAME, PATIENCE_SECONDS, ScratchServer
 from pghc.explore._postgres.server_log import ServerLog
 from pghc.explore._replication.links import Delivery
+from pghc.plumbing._lifetime import polls
 
 #: The source and the target of each link.
 _LINKS = tuple(permutations(range(len(REGIONS)), 2))
@@ -104,13 +104,11 @@ def _skip_all(database: ScratchDatabase, link: str) -> None:
     """Restart a link that an error has disabled, without the transactions that wait on it."""
     advance = """select pg_replication_origin_advance('pg_' || oid, pg_current_wal_lsn()) from pg_subscription
                  where subname = %s and not subenabled"""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while time.monotonic() < deadline:
+    for _ in polls(PATIENCE_SECONDS, 0.001):
         with suppress(psycopg.errors.ObjectInUse):  # until the worker has ended
             if database.admin.execute(advance, [link]).rowcount:
                 database.admin.execute(sql.SQL("alter subscription {} enable").format(sql.Identifier(link)))
                 return
-        time.sleep(0.001)
     raise ClusterError(f"a link of {NAME} did not stop", "Try again.")
 
 

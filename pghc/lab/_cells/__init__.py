@@ -2,7 +2,7 @@
 
 ================  ===================================================
 ``statements``    selects the statements that a check needs
-``cell_history``  remembers the statements that the notebook has run
+``cell_history``  remembers the cells that the notebook has run
 ``home_module``   saves some of them as a module, for `take_home`
 ``versions``      finds the newest version of an answer
 ================  ===================================================

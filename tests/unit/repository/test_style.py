@@ -28,3 +28,10 @@ def test_no_docstring_begins_with_an_argument(statements):
 def test_no_loop_has_a_conditional_in_its_head(statements):
     for place, loop in statements[ast.For].items():
         assert not any(isinstance(node, ast.IfExp) for node in ast.walk(loop.iter)), place
+
+
+def test_no_module_imports_a_name_with_an_underscore_from_another(statements):
+    modules = {path.stem for path in ROOT.glob("pghc/**/_*")}
+    for place, statement in statements[ast.ImportFrom].items():
+        names = {alias.name for alias in statement.names if alias.name.startswith("_")}
+        assert names <= modules or place.startswith("pghc/compat/"), place

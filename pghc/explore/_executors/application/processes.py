@@ -11,7 +11,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -20,6 +19,7 @@ import psutil
 
 from pghc._host.processes import UNREADABLE, is_alive
 from pghc.explore._postgres.temporary_folder import guarded_folder
+from pghc.plumbing._lifetime import polls
 
 #: Between SIGTERM and SIGKILL.
 GRACE_SECONDS = 3.0
@@ -168,9 +168,9 @@ def _end(folder: Folder, sessions: set[int], earlier: set[int]) -> None:
 
 
 def _wait_for_end(members: set[psutil.Process]) -> None:
-    deadline = time.monotonic() + GRACE_SECONDS
-    while any(map(is_alive, members)) and time.monotonic() < deadline:
-        time.sleep(0.01)
+    for _ in polls(GRACE_SECONDS, 0.01):
+        if not any(map(is_alive, members)):
+            return
 
 
 def _members(folder: Folder, sessions: set[int], earlier: set[int]) -> set[psutil.Process]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from pghc._host.postgres_settings import ADMIN
 from pghc.explore._executors.application.commands import Application
 from pghc.explore._postgres.template import SCHEMA
+from pghc.plumbing._lifetime import polls
 from pghc.plumbing.connections import BoundedConnection
 
 #: A connection counts as idle this long after its last statement.
@@ -44,13 +45,14 @@ def wait_until_idle(admin: BoundedConnection, application: Application, after: s
 
     A server may still work after it has answered. ``after``: the last command, for a message. Raises `BadInput`.
     """
-    deadline = time.monotonic() + application.timeout
-    while busy := admin.execute(_BUSY).fetchone():
-        if time.monotonic() > deadline:
-            what = f"the application still used the database {application.timeout:g} s after {after}"
-            remedy = f"Let it commit its transaction, or turn off the job that sends this: {busy[0][:200]!r}."
-            raise application.refusal(what, remedy)
-        time.sleep(0.003)
+    for _ in polls(application.timeout, 0.003):
+        busy = admin.execute(_BUSY).fetchone()
+        if not busy:
+            return
+        statement = busy[0][:200]
+    what = f"the application still used the database {application.timeout:g} s after {after}"
+    remedy = f"Let it commit its transaction, or turn off the job that sends this: {statement!r}."
+    raise application.refusal(what, remedy)
 
 
 def held_tables(admin: BoundedConnection) -> list[int]:

@@ -1,7 +1,7 @@
 """Python keeps a function after its code has changed. A check must never judge such an older version.
 
 =========  ==========================================================
-``cells``  knows which objects come from an earlier text of a cell
+``cells``  refuses objects that come from an earlier text of a cell
 ``files``  imports the reader's files again after they have changed
 ``parts``  finds the classes, functions and modules that an answer uses
 =========  ==========================================================
@@ -27,9 +27,6 @@ def newest(answer: T) -> T:
     return answer
 
 
-# The first cell of each lesson imports this module, so it sees all cells with answers
 if shell := current_shell():
-    shell.events.register("pre_run_cell", cells.before_cell)
     shell.events.register("pre_run_cell", files.follow_changes)
-    shell.events.register("post_run_cell", cells.after_cell)
     shell.events.register("post_run_cell", files.remember_imports)
