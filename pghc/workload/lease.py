@@ -102,7 +102,6 @@ class Lease(Closing):
 
     def __init__(self, view: View, what: str, ordering: str = "", *, fresh: bool, timeout: float = 10.0) -> None:
         self._me = Holder(what, ordering, os.getpid(), _user(), socket.gethostname(), time.time())
-        self._fresh = fresh
         self._timeout = timeout
         self.alone = True
         self._changed = threading.Event()  # set by the watch on the list of leases
