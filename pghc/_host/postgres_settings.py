@@ -59,3 +59,12 @@ POSTGRES_SINCE: dict[int, dict[str, str | int]] = {
     # Without helper processes for input and output, three a server.
     18: {"io_method": "sync", "max_active_replication_origins": 16},
 }
+
+
+def newer_settings(version: int) -> dict[str, str | int]:
+    """The settings of `POSTGRES_SINCE` that this major version knows."""
+    settings: dict[str, str | int] = {}
+    for since, more in POSTGRES_SINCE.items():
+        if version >= since:
+            settings |= more
+    return settings

@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from pghc._host.postgres_settings import ADMIN as ADMIN
-from pghc._host.postgres_settings import POSTGRES, POSTGRES_NOT_DURABLE, POSTGRES_SINCE
+from pghc._host.postgres_settings import POSTGRES, POSTGRES_NOT_DURABLE, newer_settings
+from pghc._host.postgres_settings import POSTGRES_SINCE as POSTGRES_SINCE
 from pghc.plumbing.zookeeper import TICK_SECONDS
 from pghc.topology import LIBPQ, Address, Node, Role, Topology
 
@@ -49,10 +50,7 @@ def postgres_conf(
     node: Node, topology: Topology, *, version: int, port: int = 5432, listen: str = "127.0.0.1", durable: bool
 ) -> str:
     """The ``postgresql.conf`` of a node for a Postgres of major ``version``."""
-    settings = dict(POSTGRES, cluster_name=node.name, listen_addresses=listen, port=port)
-    for since, more in POSTGRES_SINCE.items():
-        if version >= since:
-            settings |= more
+    settings = dict(POSTGRES, cluster_name=node.name, listen_addresses=listen, port=port) | newer_settings(version)
     if not durable:
         settings |= POSTGRES_NOT_DURABLE
     if node.role == "replica":

@@ -38,7 +38,7 @@ LOCALE = ("--locale-provider=builtin", "--builtin-locale=C.UTF-8")
 
 SETTINGS = {
     **postgres_settings.POSTGRES,
-    **postgres_settings.POSTGRES_SINCE[server_programs.POSTGRES_VERSION],
+    **postgres_settings.newer_settings(postgres_settings.POSTGRES_VERSION),
     **postgres_settings.POSTGRES_NOT_DURABLE,
     "max_connections": 200,  # an application has a pool
     "max_active_replication_origins": 32,
