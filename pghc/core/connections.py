@@ -10,11 +10,11 @@ from psycopg.rows import TupleRow, tuple_row
 from ._opening import Connect, Connection, open_connection, set_up
 from ._setup.schema import schema_text
 from ._sockets import cut_off
-from ._statements import LIMITS
+from ._statements import LIMITS as LIMITS
 from .chain import START, Row
 from .checks import check_table
 
-__all__ = ["LIMITS", "Connect", "Connection", "connected", "insert", "install", "last_entry", "name_of", "query"]
+__all__ = ["Connect", "Connection", "connected", "insert", "install", "last_entry", "name_of", "query"]
 
 
 def install(connection: Connection) -> None:

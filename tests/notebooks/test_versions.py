@@ -59,6 +59,7 @@ def notebook(tmp_path_factory):
         (RIGHT.replace("def", "deff"), "a"),
         (f'"""\n{RIGHT}"""', "a"),
         (f"%%writefile unused.py\n{WRONG}", "a"),
+        (f"%%capture\n%%writefile unused.py\n{WRONG}", "a"),
     ],
 )
 def test_after_a_cell_has_failed_to_replace_an_answer_the_old_one_is_not_judged(notebook, edited, cell):

@@ -76,7 +76,6 @@ class Embedded(Replacing):
         self.durable = durable
         self.news: list[str] = []  # what the user should know after `up`
         self._files = ClusterDirectory(directories.place(directory))
-        self._supervisor = SupervisorClient(self._files.directory)
         self._wanted = topology
         self._owner = owner
         self._ends_with = _ends_with
@@ -309,6 +308,10 @@ class Embedded(Replacing):
         return self._files.log(node)
 
     # The supervisor
+
+    @property
+    def _supervisor(self) -> SupervisorClient:
+        return SupervisorClient(self.directory)
 
     def _start_supervisor(self, progress: Progress) -> dict[str, Any]:
         environments.prepare()

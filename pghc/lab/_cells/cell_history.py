@@ -18,6 +18,8 @@ from pghc.lab._notebook.extras import current_shell
 _OR_MODEL = re.compile(r"(?P<name>\w+) *= *(pghc\.)?or_model\(\s*(?P<answer>\w+),\s*['\"](?P<exercise>[^'\"]+)")
 #: A line that defines a name. A cell with a syntax error cannot be parsed. `x = or_model(x)` defines nothing.
 _DEFINITION = re.compile(r"^(?:def|class) +(\w+)|^(\w+) *(?::[^=\n]+)?=(?!=)(?! *\w+\(\2\b)", re.MULTILINE)
+#: Such a cell defines nothing, also inside another magic.
+_WRITES_FILE = re.compile(r"\s*(%%.*\n\s*)*%%writefile")
 
 
 class PastStatement(NamedTuple):
@@ -136,7 +138,7 @@ def _end_cell(result: Any) -> None:
 def _note_origins(result: Any, before: dict[str, object]) -> None:
     """Record which values the cell has defined, also if it has failed."""
     text = result.info.raw_cell
-    if text.lstrip().startswith("%%writefile"):
+    if _WRITES_FILE.match(text):
         return
     values = current_shell().user_ns
     older = set(map(id, before.values()))
