@@ -31,7 +31,9 @@ def test_no_loop_has_a_conditional_in_its_head(statements):
 
 
 def test_no_module_imports_a_name_with_an_underscore_from_another(statements):
-    modules = {path.stem for path in ROOT.glob("pghc/**/_*")}
     for place, statement in statements[ast.ImportFrom].items():
+        start = (ROOT / place).parents[statement.level - 1] if statement.level else ROOT
+        package = start.joinpath(*(statement.module or "").split("."))
+        modules = {path.stem for path in package.glob("_*")}
         names = {alias.name for alias in statement.names if alias.name.startswith("_")}
         assert names <= modules or place.startswith("pghc/compat/"), place
