@@ -12,7 +12,6 @@ from pghc.cluster.local import _patience, supervisor
 from pghc.cluster.local._cluster_readiness import ClusterReadiness
 from pghc.cluster.local._patience import Patience, Stalled
 from pghc.cluster.local.embedded import Embedded
-from pghc.cluster.local.readiness import Readiness
 from pghc.cluster.topologies import load
 from pghc.errors import ClusterError, Unavailable
 
@@ -116,7 +115,7 @@ def test_the_supervisor_gives_up_as_soon_as_a_server_dies(step):
         server.running = False
         await asyncio.sleep(10)
 
-    readiness = Readiness(Mock(topology=load(), ports={name: {}}, last_words=lambda _: ""), _is_new=lambda: True)
+    readiness = ClusterReadiness(Mock(topology=load(), ports={name: {}}, last_words=lambda _: ""), _is_new=lambda: True)
     readiness.wait_for_streams = dies
     stand_in = Mock(_readiness=readiness, _servers={name: server}, _try_cold_start=dies, _stop_servers=AsyncMock())
     stand_in._cluster.topology = load()
