@@ -103,6 +103,28 @@ def test_a_failure_after_the_definition_or_in_another_cell_leaves_an_answer_curr
     assert notebook.run(CHECK).startswith("GREEN")
 
 
+def test_a_constant_is_current_again_after_its_cell_was_corrected(notebook):
+    notebook.run("from pghc.lab._cells.versions import newest")
+    notebook.run("RULE = 'constant'", "rule")  # Python makes only one object of such a text
+    notebook.run("RULE = 'constant", "rule")
+    assert "`RULE` is older than its cell" in notebook.run("checks.may_deliver('no lab', RULE)")
+    notebook.run("RULE = 'constant'", "rule")
+    assert notebook.run("newest(RULE)") == "'constant'"
+
+
+def test_a_cell_that_writes_a_namesake_into_a_file_leaves_an_answer_current(notebook):
+    notebook.run(RIGHT, "a")
+    notebook.run(f"%%writefile unused.py\n{WRONG}", "export")
+    assert notebook.run(CHECK).startswith("GREEN")
+
+
+def test_a_class_may_extend_its_namesake_if_the_client_sends_no_ids_of_cells(notebook):
+    notebook.run("from pghc.lab._cells.versions import newest")
+    notebook.run("class Server: x = 1")
+    notebook.run("class Server(Server): y = 2")
+    assert notebook.run("newest(Server).y") == "2"
+
+
 def test_a_check_takes_the_newest_version_of_a_file_and_of_its_neighbour(notebook):
     mine, limits = notebook.folder / "mine.py", notebook.folder / "limits.py"
     limits.write_text("FACTOR = 2")

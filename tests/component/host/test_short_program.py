@@ -30,6 +30,10 @@ def test_the_program_does_not_read_our_input() -> None:
     assert done.stdout == " ours\n"
 
 
+def test_the_program_reads_the_given_input_to_its_end() -> None:
+    assert short_program.run(["cat"], 30, None, stdin="one\ntwo\n").stdout == "one\ntwo\n"
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the user")
 def test_root_runs_it_as_the_given_user_and_with_no_other_group() -> None:
     done = short_program.run(["/bin/sh", "-c", "id -u; id -G"], 30, None, cwd="/", uid=65534)

@@ -1,7 +1,9 @@
 """A start waits while its processes make progress. The processes are real, and the limits are short."""
 
 import asyncio
+import json
 import os
+import socket
 import time
 from unittest.mock import AsyncMock, Mock
 
@@ -11,9 +13,11 @@ from pghc._host.processes import Children, Command, kill
 from pghc.cluster.local import _patience, supervisor
 from pghc.cluster.local._cluster_readiness import ClusterReadiness
 from pghc.cluster.local._patience import Patience, Stalled
+from pghc.cluster.local._supervisor_client import SupervisorClient, read_result
+from pghc.cluster.local.directory import ClusterDirectory
 from pghc.cluster.local.embedded import Embedded
 from pghc.cluster.topologies import load
-from pghc.errors import ClusterError, Unavailable
+from pghc.errors import BadInput, ClusterError, Unavailable
 
 LOGS = "while :; do echo waiting; sleep 0.1; done"
 COMPUTES = "(while :; do :; done); exit"
@@ -125,3 +129,31 @@ def test_the_supervisor_gives_up_as_soon_as_a_server_dies(step):
         work = supervisor.Supervisor._wait_for_streams(stand_in)
     with pytest.raises(ClusterError, match=f"{name} did not start"):
         asyncio.run(work)
+
+
+def test_a_supervisor_that_hangs_is_named_with_the_command_that_ends_it(tmp_path, monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        saved = {"port": silent.getsockname()[1], "key": "key", "pid": 7}
+        monkeypatch.setattr(ClusterDirectory, "supervisor", lambda _: saved)
+        with pytest.raises(ClusterError, match=r"(?s)process 7, did not answer 'nodes'.*`pghc down`"):
+            SupervisorClient(tmp_path).ask("nodes", patience=0.01)
+
+
+def test_a_supervisor_that_ends_amid_its_answer_has_not_succeeded():
+    with pytest.raises(ClusterError, match="ended before it had answered"):
+        read_result(iter([b'{"progress": "starting"}']))
+
+
+def test_an_error_of_the_supervisor_keeps_its_class():
+    error = {"kind": "BadInput", "what": "no such server", "remedy": "Choose another.", "node": None}
+    with pytest.raises(BadInput, match="no such server"):
+        read_result(iter([json.dumps({"error": error}).encode()]))
+
+
+@pytest.mark.parametrize(
+    ("state", "lack", "is_needed"),
+    [("running", "", False), ("stopped", "", True), ("paused", "", True), ("stopped", "its data is gone", False)],
+)
+def test_up_is_needed_for_a_stopped_or_paused_server_that_has_its_data(state, lack, is_needed):
+    client = Mock(ask=lambda _: [{"state": "running", "lack": ""}, {"state": state, "lack": lack}])
+    assert SupervisorClient.needs_up(client) == is_needed

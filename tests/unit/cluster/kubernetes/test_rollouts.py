@@ -1,11 +1,13 @@
-"""When a rollout of another writer needs undoing, and when it has ended. Kubernetes is a stand-in."""
+"""When a rollout of another writer or other damage needs undoing, and when a rollout ends. Kubernetes is a stand-in."""
 
 from unittest.mock import Mock
 
 import pytest
 
-from pghc.cluster.kubernetes import _rollouts
+from pghc.cluster.kubernetes import _damage, _rollouts
+from pghc.cluster.kubernetes._kubectl import kubectl_link
 from pghc.cluster.kubernetes._rollouts import needs_undoing, old_pods, wait_for_rollout
+from pghc.cluster.kubernetes.access import PAUSED
 from pghc.cluster.topologies import load
 from pghc.errors import Unavailable
 
@@ -84,6 +86,37 @@ def test_pods_that_run_the_installed_writer_need_no_undoing(tmp_path, installed,
 )
 def test_a_rollout_needs_undoing(tmp_path, installed, objects):
     assert needs_up(tmp_path, installed, objects)
+
+
+def api_pod(*, paused=False):
+    """It is Ready, as a pod still is just after it was paused."""
+    found = pod("")
+    found["metadata"]["annotations"] = {PAUSED: "yes"} if paused else {}
+    found["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
+    found["status"]["containerStatuses"] = [{"containerID": "1", "state": {"running": {}}}]
+    return found
+
+
+@pytest.mark.parametrize(
+    ("objects", "state", "lack", "is_needed"),
+    [
+        ([api_pod(), {"kind": "Node", "spec": {}}], "running", "", False),
+        ([api_pod(), {"kind": "Node", "spec": {"unschedulable": True}}], "running", "", True),
+        ([api_pod(), deployment("naive")], "running", "", True),
+        ([api_pod(paused=True)], "paused", "", True),
+        ([], "stopped", "", True),
+        ([], "stopped", "its data is gone", False),
+    ],
+    ids=["whole", "cordoned", "a rollout", "paused", "stopped", "without its data"],
+)
+def test_a_reset_calls_up_only_for_damage_that_up_repairs(tmp_path, objects, state, lack, is_needed):
+    kind = Mock(access=cluster_with(*objects))
+    kind.access.files = tmp_path
+    kubectl_link(tmp_path).parent.mkdir()
+    kubectl_link(tmp_path).touch()
+    kind.topology.nodes = [node for node in load().nodes if (node.region, node.role) == (US, "api")]
+    kind.status().nodes = [Mock(state=state, lack=lack)]
+    assert _damage.needs_up(kind) == is_needed
 
 
 def test_each_pod_is_compared_with_the_deployment_of_its_own_region():

@@ -3,12 +3,16 @@
 import os
 import sys
 from contextlib import suppress
+from unittest.mock import Mock
 
 import psutil
 import pytest
 
 from pghc._host.processes import is_alive, sweep
+from pghc.errors import BadInput, ClusterError
 from pghc.explore._executors.application.processes import Folder, ShellCommand, _remove
+from pghc.explore._executors.application.quiescence import wait_until_idle
+from pghc.explore._postgres import server
 from tests.helpers.waiting import until
 
 PARENT = """
@@ -65,3 +69,19 @@ def test_a_process_that_macos_cannot_read_is_skipped(tmp_path, monkeypatch, meth
     _remove(folder)
     assert server.exit_code(20) is not None
     assert sweep(tmp_path) == []
+
+
+def test_an_application_that_never_leaves_the_database_alone_is_refused_with_its_statement():
+    admin = Mock()
+    admin.execute().fetchone.return_value = ("update job set n = 1",)
+    with pytest.raises(BadInput, match=r"(?s)still used the database 0 s after `seed`.*update job set n = 1"):
+        wait_until_idle(admin, Mock(timeout=0, refusal=BadInput), "`seed`")
+
+
+@pytest.mark.parametrize(("exit_code", "seconds"), [(1, 60), (None, 0)], ids=["it ends", "it hangs"])
+def test_a_scratch_postgres_that_does_not_get_ready_is_reported_with_its_log(tmp_path, monkeypatch, exit_code, seconds):
+    monkeypatch.setattr(server, "PATIENCE_SECONDS", seconds)
+    scratch = server.ScratchServer(tmp_path, tmp_path, "password", 0)
+    scratch.log.write_text("FATAL: it broke")
+    with pytest.raises(ClusterError, match="did not start: FATAL: it broke"):
+        server._wait_until_ready(scratch, Mock(poll=Mock(side_effect=[exit_code] * 3)))
