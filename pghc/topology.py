@@ -242,4 +242,4 @@ class View:
         return cls(data["region"], topology, addresses, credentials, data.get("primaries", {}))
 
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)

@@ -21,4 +21,4 @@ from pghc.api.settings import Settings
 
 __all__ = ["Settings", "create", "serve"]
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)

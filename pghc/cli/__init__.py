@@ -30,4 +30,4 @@ def main() -> NoReturn:
         interrupts.finish()
 
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)

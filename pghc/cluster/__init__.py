@@ -174,4 +174,4 @@ def default_directory() -> Path:
     return directories.users_own("XDG_STATE_HOME", ".local/state")
 
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)

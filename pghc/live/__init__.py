@@ -7,4 +7,4 @@ view; ``static/live.js`` lists them, and ``static/events.json`` describes the ev
 
 from importlib import import_module
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)

@@ -18,4 +18,4 @@ Parts of a writer
 
 from importlib import import_module
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)

@@ -102,4 +102,4 @@ def open_writer(name: str, view: View, step: Step = no_step) -> Writer:
     return writer
 
 
-import_module("pghc.compat.finder")._keep_old_names(__name__)
+import_module("pghc.compat.finder")._keep_old_names(__name__)  # noqa: SLF001 (released)
