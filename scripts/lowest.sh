@@ -11,4 +11,6 @@ export UV_DEFAULT_INDEX
 "${pip[@]}" --python "$venv/bin/python" install --quiet uv
 "$venv/bin/uv" pip install --quiet --python "$venv/bin/python" --resolution lowest-direct \
   --editable '.[lab,servers]' 'pytest>=9' 'pytest-timeout>=2.4' 'pytest-xdist>=3.8' 'testbook>=0.4.2'
-exec "$venv/bin/python" -m pytest tests/released -m "not slow and not kind"
+# That test runs the code of 339f74f, which needs a newer psycopg than the lowest
+too_old=tests/released/test_migration.py::test_the_longest_valid_chain_is_carried_over_with_its_requests
+exec "$venv/bin/python" -m pytest tests/released -m "not exhaustive" --deselect "$too_old"
