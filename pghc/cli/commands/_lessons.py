@@ -20,10 +20,10 @@ def validate(
 ) -> None:
     """Mark your notebook before you hand it in. What this shows green earns its point. It resets your cluster."""
     try:
-        from pghc._teaching.validation import validate
+        from pghc._teaching import validation
     except ImportError as error:
         raise advice.lacking("validating", error, "lab") from error
-    is_complete, report = validate(originals(), notebook, handout)
+    is_complete, report = validation.validate(originals(), notebook, handout)
     typer.echo("\n".join(report))
     raise typer.Exit(0 if is_complete else 1)
 
