@@ -7,9 +7,7 @@ import threading
 from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
-from typing import Any, TypeVar
-
-from kazoo.handlers.threading import SequentialThreadingHandler
+from typing import TypeVar
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -58,15 +56,3 @@ def in_parallel_to_end(do: Callable[[Item], Result], items: Collection[Item]) ->
     """As `in_parallel`, but an error or Ctrl-C waits for the calls that have begun."""
     with ThreadPoolExecutor(len(items) or 1) as pool:
         return list(pool.map(do, items))
-
-
-class UntracedThreads(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
-    """Starts kazoo's threads so that they keep running at a breakpoint of JupyterLab's debugger.
-
-    Otherwise the session would expire.
-    """
-
-    def spawn(self, func: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
-        thread = super().spawn(func, *args, **kwargs)
-        thread.pydev_do_not_trace = True
-        return thread

@@ -32,7 +32,7 @@ from kazoo.retry import KazooRetry, RetryFailedError
 from kazoo.security import make_digest_acl
 
 from pghc.errors import BadInput, Unavailable
-from pghc.plumbing._threads import UntracedThreads
+from pghc.plumbing._kazoo_threads import UntracedThreads
 from pghc.plumbing.arguments import remaining
 from pghc.topology import Topology, View
 

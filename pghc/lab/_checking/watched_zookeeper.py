@@ -17,7 +17,7 @@ from kazoo.exceptions import KazooException
 from kazoo.protocol.states import ZnodeStat
 
 from pghc.lab._checking.steps import as_written, brief
-from pghc.plumbing._threads import UntracedThreads
+from pghc.plumbing._kazoo_threads import UntracedThreads
 
 T = TypeVar("T")
 
