@@ -1,6 +1,6 @@
 """The colours of figures, chosen for colour-blind readers (after Okabe and Ito, 2008). Each has one meaning.
 
-``_more_colours`` has those that only the built-in figures use.
+The colours that only the built-in figures use are in ``_more_colours``.
 
 | colour                               | name      | meaning                                                   |
 |--------------------------------------|-----------|-----------------------------------------------------------|

@@ -18,7 +18,7 @@ def validate(
         typer.Option(help="A folder with the unchanged assignment. Default: the hub's, or the built-in lesson."),
     ] = None,
 ) -> None:
-    """Mark your notebook before you hand it in. What this shows green earns its point. It resets your cluster."""
+    """Mark your notebook before you hand it in. Each green check earns its point. It resets your cluster."""
     try:
         from pghc._teaching import validation
     except ImportError as error:

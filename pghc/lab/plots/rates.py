@@ -69,8 +69,17 @@ def _draw_dots(axes: Axes, rungs: Sequence[Rung]) -> None:
         said = f"{rung.rate:,.{0 if rung.rate >= 10 else 1}f} per second, median {rung.median_ms:,.0f} ms, {word}"
         axes.axhline(-row, color="#EEEEEE", linewidth=1, zorder=0)
         if rung.rate > 0:  # a dot: on a logarithmic axis the length of a bar says nothing
-            axes.plot(rung.rate, -row, "X" if wrong else "o", color="white" if wrong else PLAIN, markersize=11,
-                      markeredgecolor=RED if wrong else PLAIN, markeredgewidth=1.8, linestyle="none")  # fmt: skip
+            marker, fill, edge = ("X", "white", RED) if wrong else ("o", PLAIN, PLAIN)
+            axes.plot(
+                rung.rate,
+                -row,
+                marker,
+                color=fill,
+                markersize=11,
+                markeredgecolor=edge,
+                markeredgewidth=1.8,
+                linestyle="none",
+            )
         text = said if rung.rate else word
         write(axes, text, (1, -row), (6, 0), 9, RED if wrong else INK, xycoords=("axes fraction", "data"), va="center")
     axes.set_ylim(0.5 - max(len(rungs), 1), 0.5)

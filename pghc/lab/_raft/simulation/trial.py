@@ -63,7 +63,7 @@ class RunPlayer:
             if step.kind == "calm":
                 counts["leaders"] += len(world.judge.leaders)
 
-        for simulation, steps in self.play_runs(server, invariant, rules, layout):
+        for simulation, steps in self.generate_runs(server, invariant, rules, layout):
             if broken := simulation.play(steps, count):
                 raise explain(*self._with_fewest_servers(simulation, steps, broken))
         if not counts["leaders"]:
@@ -77,7 +77,7 @@ class RunPlayer:
         ``is_replay``: the reader has chosen the only seed, so a run without any failure is accepted.
         """
         missed = None
-        for simulation, steps in self.play_runs(mutant, invariant, (), WITHOUT_LOG):
+        for simulation, steps in self.generate_runs(mutant, invariant, (), WITHOUT_LOG):
             if broken := simulation.play(steps):
                 if broken.kind == INVARIANT:
                     return f"It catches {mutant.__name__} with seed {simulation.seed}."
@@ -93,7 +93,7 @@ class RunPlayer:
 
     def demand_right_invariant(self, mutant: type, invariant: Invariant) -> None:
         """Play all runs of ``mutant``, and raise `Wrong` if the invariant is at fault. The mutant itself may fail."""
-        for simulation, steps in self.play_runs(mutant, invariant, (), WITHOUT_LOG):
+        for simulation, steps in self.generate_runs(mutant, invariant, (), WITHOUT_LOG):
             broken = simulation.play(steps)
             if broken and broken.kind in OF_INVARIANT:
                 raise explain(simulation, steps, broken)
@@ -122,7 +122,7 @@ class RunPlayer:
                 trace = self._trace_of_current()
             raise Wrong(f"{text}\n{how_to_repeat(self.current[0].seed)}", trace=trace) from None
 
-    def play_runs(
+    def generate_runs(
         self, server: type, invariant: Invariant | None, rules: Sequence[Callable[[], RunRule]], layout: Layout
     ) -> Iterator[Run]:
         """Yield a simulation and its random steps for each seed, each as a new case of the check."""
@@ -144,7 +144,7 @@ class RunPlayer:
             return simulation, steps, broken
         if len(shrink(simulation.play, steps, broken.kind)) > _READABLE_STEPS:
             smaller = replace(self, seeds=seeds[:_SMALLER_RUNS])
-            for other, its_steps in smaller.play_runs(
+            for other, its_steps in smaller.generate_runs(
                 simulation.server, simulation.invariant, simulation.rules, simulation.layout
             ):
                 self.current = smaller.current
