@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Locator, Page, Route, expect
+from playwright.sync_api import Browser, Locator, Page, Response, Route, expect
 
 from pghc.cluster.local.embedded import Embedded
 from tests.helpers.lessons_run import NOTEBOOKS
@@ -108,8 +108,14 @@ def answer(page: Page, exercise: str, solution: str) -> None:
     page.keyboard.insert_text((NOTEBOOKS / f"solutions/{solution}.py").read_text())
 
 
+def is_last_step_of_saving(reply: Response) -> bool:
+    """Ctrl+S ends with a checkpoint. An autosave makes none."""
+    return reply.request.method == "POST" and "/checkpoints" in reply.url
+
+
 def save(page: Page, file: Path) -> None:
-    page.keyboard.press("ControlOrMeta+s")
+    with page.expect_response(is_last_step_of_saving):
+        page.keyboard.press("ControlOrMeta+s")
     until("the lesson is saved", lambda: "GREEN" in file.read_text())
     expect(page.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0, timeout=WAIT_MS)
 

@@ -7,6 +7,8 @@
   const CONTEXT = 45;
   /** The browser's own rule: while a cell grows, the top of the window stays, or the editor in which somebody types. */
   const NATURAL_ANCHOR = ".jp-Notebook .jp-WindowedPanel-outer .jp-Cell { overflow-anchor: auto; }";
+  /** A save without a reply holds up the later ones for this long. */
+  const SAVE_TIMEOUT_MS = 30_000;
 
   /** Scroll as little as possible to show the whole output. Of a tall one, show the start. */
   function reveal(output) {
@@ -46,26 +48,53 @@
     });
   }
 
-  /** JupyterLab calls a notebook saved even if it has changed during the save. That result would never reach the file. */
-  function saveLateChanges(app) {
-    const createNew = (_panel, file) => {
-      let hasChanged = false;
-      file.model.contentChanged.connect(() => {
-        hasChanged = true;
+  /** JupyterLab calls a file saved even if it has changed during the save. That result would never reach the disk. */
+  function saveLateChanges(file) {
+    let hasChanged = false;
+    file.model.contentChanged.connect(() => {
+      hasChanged = true;
+    });
+    file.saveState.connect((_, state) => {
+      if (state === "started") hasChanged = false;
+      if (state === "completed" && hasChanged) file.model.dirty = true;
+    });
+  }
+
+  /**
+   * JupyterLab lets an autosave overlap with Ctrl+S or with the next autosave. Then the older text may be written last,
+   * or one save takes the other's write for that of another program and asks "File Changed".
+   */
+  function saveOneAtATime(file) {
+    const save = file.save.bind(file);
+    let running = null;
+    file.save = async () => {
+      const hasWaited = running !== null;
+      while (running) await running; // if that save fails or is cancelled, so is this one, without a second dialog
+      if (hasWaited && (file.isDisposed || !file.model.dirty)) return;
+
+      const saving = save();
+      const timeOut = new Promise((resolve) => setTimeout(resolve, SAVE_TIMEOUT_MS));
+      running = Promise.race([saving, timeOut]).finally(() => {
+        running = null;
       });
-      file.saveState.connect((_, state) => {
-        if (state === "started") hasChanged = false;
-        if (state === "completed" && hasChanged) file.model.dirty = true;
-      });
+      await running;
+      await saving;
     };
-    app.docRegistry.addWidgetExtension("Notebook", { createNew });
+  }
+
+  function saveReliably(app) {
+    const createNew = (_widget, file) => {
+      saveLateChanges(file);
+      saveOneAtATime(file);
+    };
+    for (const kind of ["Notebook", "Editor"]) app.docRegistry.addWidgetExtension(kind, { createNew });
   }
 
   // JupyterLab loads an extension through these two functions (Module Federation)
   const plugins = [
     { id: "pghc:results", autoStart: true, activate: keepResultsInView },
     { id: "pghc:progress", autoStart: true, activate: refreshStartPage },
-    { id: "pghc:saving", autoStart: true, activate: saveLateChanges },
+    { id: "pghc:saving", autoStart: true, activate: saveReliably },
   ];
   window._JUPYTERLAB ??= {};
   window._JUPYTERLAB.pghc = { init: () => {}, get: async () => () => plugins };

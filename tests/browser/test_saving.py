@@ -1,0 +1,148 @@
+"""The JupyterLab of `pghc lab` saves every few seconds. On a busy laptop, one save begins before another has ended."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import nbformat
+import pytest
+from playwright.sync_api import Page, Route, expect
+
+from tests.browser.test_student import WAIT_MS, is_last_step_of_saving, printed_address
+from tests.helpers.waiting import until
+
+pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles it
+
+#: Long enough for the next autosave to begin.
+SLOW_MS = 4000
+
+
+@pytest.fixture(scope="module")
+def home(tmp_path_factory) -> Path:
+    return tmp_path_factory.mktemp("home")
+
+
+@pytest.fixture(scope="module")
+def lab(running_cluster, home) -> Iterator[str]:
+    with printed_address(running_cluster, home) as address:
+        yield address
+
+
+@pytest.fixture
+def file(request, lab, home) -> Path:
+    """A student's notebook with one cell, or a file with the suffix that the test names."""
+    file = home / "lessons" / f"{request.node.originalname}{getattr(request, 'param', '.ipynb')}"
+    if file.suffix == ".ipynb":
+        notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("# start")])
+        notebook.metadata.kernelspec = {"name": "python3", "display_name": "Python 3"}
+        nbformat.write(notebook, file)
+    else:
+        file.write_text("# start")
+    return file
+
+
+@pytest.fixture
+def editor(chromium, lab, file) -> Iterator[Page]:
+    """The page, with the cursor at the end of the file's text. All that opening has changed is saved."""
+    address = urlsplit(lab)
+    with chromium.new_context() as context:
+        context.set_default_timeout(WAIT_MS)
+        context.clock.install()  # it runs as usual, until a test sets it forward
+        page = context.new_page()
+        page.goto(f"http://{address.netloc}/lab/tree/{file.name}?{address.query}&reset")
+        if file.suffix == ".ipynb":
+            page.get_by_text("| Idle").wait_for()
+        page.locator(".cm-content", has_text="# start").click()
+        page.keyboard.press("End")
+        type_and_wait_until_saved(page, file, " opened")
+        yield page
+
+
+def wait_until(page: Page, what: str, condition: Callable[[], object]) -> None:
+    until(what, lambda: bool(page.title() and condition()), WAIT_MS / 1000)  # title() runs the routes
+
+
+def wait_until_saved(page: Page, file: Path, text: str) -> None:
+    dialog = page.locator(".jp-Dialog")
+    wait_until(page, f"the file has {text}", lambda: text in file.read_text() or dialog.count())
+    assert not dialog.all_inner_texts()
+    expect(page.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0, timeout=WAIT_MS)
+
+
+def type_and_wait_until_saved(page: Page, file: Path, text: str) -> None:
+    page.keyboard.insert_text(text)
+    wait_until_saved(page, file, text)
+
+
+def hold_an_autosave(page: Page) -> Route:
+    """Type something. Returns the request that would write it, which has not reached the server."""
+    held = []
+
+    def hold_the_first(route: Route) -> None:
+        if route.request.method == "PUT" and not held:
+            held.append(route)
+        else:
+            route.continue_()
+
+    page.route("**/api/contents/**", hold_the_first)
+    page.keyboard.insert_text(" first")
+    wait_until(page, "an autosave begins", lambda: held)
+    return held[0]
+
+
+@contextmanager
+def slow_autosave(page: Page) -> Iterator[None]:
+    """The server has written the file, but its reply arrives only after the block and a pause."""
+    write = hold_an_autosave(page)
+    reply = write.fetch()
+    yield
+    page.wait_for_timeout(SLOW_MS)
+    write.fulfill(response=reply)
+
+
+@pytest.mark.parametrize("file", [".ipynb", ".py"], indirect=True)
+def test_a_save_during_an_autosave_keeps_the_newest_text_and_reports_no_conflict(editor, file):
+    with slow_autosave(editor):
+        editor.keyboard.insert_text(" second")
+        editor.keyboard.press("ControlOrMeta+s")
+    wait_until_saved(editor, file, "first second")
+
+
+def test_an_autosave_that_is_late_does_not_overwrite_a_newer_save(editor, file):
+    write = hold_an_autosave(editor)
+    editor.keyboard.insert_text(" second")
+    with editor.expect_response(is_last_step_of_saving):
+        editor.keyboard.press("ControlOrMeta+s")
+        editor.wait_for_timeout(SLOW_MS)
+        write.fulfill(response=write.fetch())
+    assert "first second" in file.read_text()
+
+
+def test_a_save_that_gets_no_reply_does_not_stop_the_later_ones(editor, file):
+    hold_an_autosave(editor)
+    editor.keyboard.insert_text(" second")
+    editor.clock.fast_forward("00:30")
+    wait_until_saved(editor, file, "first second")
+
+
+def test_a_change_by_another_program_is_still_reported_and_one_cancel_keeps_it(editor, file):
+    theirs = file.read_text().replace("opened", "changed elsewhere")
+    file.write_text(theirs)
+    editor.keyboard.insert_text(" mine")
+    dialog = editor.locator(".jp-Dialog", has_text="File Changed")
+    dialog.wait_for()
+    editor.wait_for_timeout(SLOW_MS)
+
+    editor.clock.pause_at(editor.evaluate("Date.now()") / 1000 + 1)  # the next autosave would ask again
+    dialog.get_by_role("button", name="Cancel").click()
+    editor.wait_for_timeout(1000)
+    expect(dialog).to_have_count(0)
+    assert file.read_text() == theirs
+
+    editor.clock.resume()
+    dialog.get_by_role("button", name="Overwrite").click()
+    expect(dialog).to_have_count(0)
+    wait_until_saved(editor, file, "opened mine")
