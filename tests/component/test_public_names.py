@@ -58,6 +58,10 @@ def test_the_first_cell_of_a_lesson_loads_neither_explore_nor_the_code_of_releas
     assert [name for name in loaded if name.startswith(("pghc.explore", "pghc.compat.lessons"))] == []
 
 
+def test_explore_loads_no_client_of_zookeeper():
+    assert "kazoo" not in python("import sys; from pghc.explore import *; print(*sys.modules)").split()
+
+
 def test_the_checks_load_no_library_for_figures_or_tables():
     """The marking imports them in a new kernel for each answer."""
     loaded = python("import sys, pghc.lab.checks; print(*sys.modules)").split()

@@ -26,6 +26,7 @@ from pghc._teaching.releasing import (
 from pghc._teaching.review import surprises
 from pghc.errors import BadInput
 from tests.helpers import ROOT
+from tests.helpers.commands import output_of
 from tests.helpers.submissions import with_answers
 
 NAME = "19-overlap.ipynb"
@@ -97,6 +98,12 @@ def test_the_projects_server_is_named_and_that_does_not_fail_validate(tmp_path, 
 def test_validate_gives_a_built_in_lesson_no_point_from_its_model_solution():
     _, [summary, *_] = validate(ROOT / "notebooks/2-deeper/09-paxos.ipynb")
     assert summary == "With the checks of the built-in lesson, the code in your saved file earns 0 of 1 points."
+
+
+def test_the_command_validate_prints_the_points_and_fails_while_one_is_missing(release, tmp_path):
+    unanswered = shutil.copy(release / NAME, tmp_path)
+    report = output_of(tmp_path / "cluster", "validate", unanswered, "--handout", str(release), code=1)
+    assert "earns 0 of 2 points.\nRED: 19-readers-check\n" in report
 
 
 def test_on_a_hub_validate_keeps_the_students_server_and_warns_outside_the_fetched_folder(tmp_path, monkeypatch):
