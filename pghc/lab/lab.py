@@ -45,6 +45,7 @@ from pghc.lab._notebook.lab_faults import LabFaults
 from pghc.lab._notebook.open_faults import report_healed
 from pghc.lab._notebook.short_errors import shorten_errors
 from pghc.lab._notebook.waits import waiting_for
+from pghc.lab._patient_status import patient_status
 from pghc.lab.database import Database
 from pghc.lab.race import Race, race
 from pghc.lab.writes import Message
@@ -174,10 +175,13 @@ class Lab:
     @property
     @needs_lab("lab.status")
     def status(self) -> pd.DataFrame:
-        """One row per server: whether it runs and whether it answers. The corner of the table names the backend."""
+        """One row per server: whether it runs and whether it answers. The corner of the table names the backend.
+
+        On kind, this takes up to half a minute if Kubernetes or a running server does not answer.
+        """
         import pandas as pd
 
-        now = self.backend.status()
+        now = patient_status(self.backend)
         on_kubernetes = any(node.pod for node in now.nodes)
         rows = [
             {

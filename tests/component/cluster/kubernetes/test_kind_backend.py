@@ -22,6 +22,7 @@ from unittest.mock import patch
 
 import pytest
 
+from pghc import Lab
 from pghc.cli import interrupts, servers, terminal
 from pghc.cluster import Status
 from pghc.cluster.backends import open_backend
@@ -38,6 +39,7 @@ from pghc.cluster.losses import FORMER, GONE
 from pghc.cluster.probes import probe
 from pghc.cluster.topologies import load
 from pghc.errors import ClusterError
+from pghc.lab import _patient_status
 from pghc.topology import Address, Node, View
 from tests.helpers import ROOT
 from tests.helpers.scripted import has_bash_5
@@ -210,6 +212,16 @@ def test_a_small_cluster_that_cannot_be_asked_has_lost_no_machine(stage: Stage) 
 def test_status_answers_in_five_seconds_when_kubernetes_does_not(hurried: Stage) -> None:
     hurried.kubectl("sleep 60; true")  # a kubectl that starts another program
     assert within_five_seconds(lambda: {node.state for node in Kind("x").status().nodes} == {"unreachable"})
+
+
+def test_a_lesson_gets_the_status_from_a_kubectl_that_is_too_slow_for_the_command(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    Stage(tmp_path, monkeypatch, takes=0.3)
+    monkeypatch.setattr(looking, "GLANCE", 0.2)
+    monkeypatch.setattr(_patient_status, "PATIENCE", 300)  # the machine of this test may be busy, too
+    assert {node.state for node in Kind("x").status().nodes} == {"unreachable"}
+    assert set(Lab(Kind("x")).status.state) == {"running"}
 
 
 def test_where_the_engine_does_not_answer_in_time_nothing_is_said_to_be_stopped(hurried: Stage) -> None:
