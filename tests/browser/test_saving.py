@@ -18,6 +18,7 @@ pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles 
 
 #: Long enough for the next autosave to begin.
 SLOW_MS = 4000
+UNSAVED_TAB = ".lm-TabBar-tab.jp-mod-dirty"
 
 
 @pytest.fixture(scope="module")
@@ -69,7 +70,7 @@ def wait_until_saved(page: Page, file: Path, text: str) -> None:
     dialog = page.locator(".jp-Dialog")
     wait_until(page, f"the file has {text}", lambda: text in file.read_text() or dialog.count())
     assert not dialog.all_inner_texts()
-    expect(page.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0, timeout=WAIT_MS)
+    expect(page.locator(UNSAVED_TAB)).to_have_count(0, timeout=WAIT_MS)
 
 
 def type_and_wait_until_saved(page: Page, file: Path, text: str) -> None:
@@ -111,21 +112,43 @@ def test_a_save_during_an_autosave_keeps_the_newest_text_and_reports_no_conflict
     wait_until_saved(editor, file, "first second")
 
 
-def test_an_autosave_that_is_late_does_not_overwrite_a_newer_save(editor, file):
+@pytest.mark.parametrize("file", [".py"], indirect=True)
+def test_a_late_autosave_does_not_overwrite_newer_text_and_the_saves_behind_it_write_once(editor, file):
     write = hold_an_autosave(editor)
+    methods = []
+    editor.on("request", lambda request: "/api/contents/" in request.url and methods.append(request.method))
     editor.keyboard.insert_text(" second")
     with editor.expect_response(is_last_step_of_saving):
         editor.keyboard.press("ControlOrMeta+s")
         editor.wait_for_timeout(SLOW_MS)
         write.fulfill(response=write.fetch())
+    editor.wait_for_timeout(1000)
     assert "first second" in file.read_text()
+    assert methods.count("PUT") == 1
 
 
-def test_a_save_that_gets_no_reply_does_not_stop_the_later_ones(editor, file):
-    hold_an_autosave(editor)
+def test_a_save_that_times_out_lets_later_ones_pass_and_leaves_the_file_unsaved_if_it_arrives_after_all(editor, file):
+    write = hold_an_autosave(editor)
     editor.keyboard.insert_text(" second")
     editor.clock.fast_forward("00:30")
     wait_until_saved(editor, file, "first second")
+
+    write.fulfill(response=write.fetch())
+    expect(editor.locator(UNSAVED_TAB)).to_have_count(1, timeout=WAIT_MS)
+
+
+@pytest.mark.parametrize("file", [".py"], indirect=True)
+def test_a_file_that_is_renamed_during_a_save_gets_its_text_if_the_student_overwrites_it(editor, file):
+    write = hold_an_autosave(editor)
+    editor.locator(".lm-TabBar-tab", has_text=file.name).click(button="right")
+    editor.get_by_role("menuitem", name="Rename").click()
+    editor.locator(".jp-Dialog input").fill("renamed.py")
+    editor.keyboard.press("Enter")
+    editor.locator(".lm-TabBar-tab", has_text="renamed.py").wait_for()
+    write.fulfill(response=write.fetch())
+
+    editor.get_by_role("button", name="Overwrite").click()
+    wait_until(editor, "the text is saved", lambda: "first" in file.with_name("renamed.py").read_text())
 
 
 def test_a_change_by_another_program_is_still_reported_and_one_cancel_keeps_it(editor, file):
@@ -136,7 +159,7 @@ def test_a_change_by_another_program_is_still_reported_and_one_cancel_keeps_it(e
     dialog.wait_for()
     editor.wait_for_timeout(SLOW_MS)
 
-    editor.clock.pause_at(editor.evaluate("Date.now()") / 1000 + 1)  # the next autosave would ask again
+    editor.clock.pause_at(editor.evaluate("Date.now()") / 1000 + 10)  # the next autosave would ask again
     dialog.get_by_role("button", name="Cancel").click()
     editor.wait_for_timeout(1000)
     expect(dialog).to_have_count(0)
@@ -146,3 +169,11 @@ def test_a_change_by_another_program_is_still_reported_and_one_cancel_keeps_it(e
     dialog.get_by_role("button", name="Overwrite").click()
     expect(dialog).to_have_count(0)
     wait_until_saved(editor, file, "opened mine")
+
+
+@pytest.mark.parametrize("file", [".py"], indirect=True)
+def test_the_student_can_save_a_file_without_changes_and_so_restore_it(editor, file):
+    file.unlink()
+    with editor.expect_response(is_last_step_of_saving):
+        editor.keyboard.press("ControlOrMeta+s")
+    assert file.read_text() == "# start opened"

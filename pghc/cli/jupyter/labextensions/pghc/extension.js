@@ -48,16 +48,16 @@
     });
   }
 
-  /** JupyterLab calls a file saved even if it has changed during the save. That result would never reach the disk. */
+  /** JupyterLab calls a file saved even if it was changed or renamed during the save. That work would be lost. */
   function saveLateChanges(file) {
-    let hasChanged = false;
-    file.model.contentChanged.connect(() => {
-      hasChanged = true;
-    });
-    file.saveState.connect((_, state) => {
-      if (state === "started") hasChanged = false;
-      if (state === "completed" && hasChanged) file.model.dirty = true;
-    });
+    const save = file.save.bind(file);
+    let changes = 0;
+    for (const signal of [file.model.contentChanged, file.pathChanged]) signal.connect(() => changes++);
+    file.save = async () => {
+      const changesBefore = changes;
+      await save();
+      if (changes !== changesBefore) file.model.dirty = true;
+    };
   }
 
   /**
@@ -77,8 +77,7 @@
       running = Promise.race([saving, timeOut]).finally(() => {
         running = null;
       });
-      await running;
-      await saving;
+      await Promise.all([saving, running]);
     };
   }
 
