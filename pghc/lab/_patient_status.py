@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-from pghc.cluster import Backend, NodeStatus, Status
+from pghc.cluster import Backend, Status
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.status import look
 
-#: How many times longer the second attempt may take than the first.
+#: A lesson waits this many times as long as `pghc status`.
 PATIENCE = 5
 
 
 def patient_status(backend: Backend) -> Status:
-    """The backend's status. On a busy machine, kubectl can miss its short time-out, so kind gets a second attempt."""
-    status = backend.status()
-    if isinstance(backend, Kind) and any(_may_be_slow(node) for node in status.nodes):
+    """The backend's status. On kind it has longer time-outs, because kubectl is slow on a busy machine."""
+    if type(backend) is Kind:  # a subclass may have its own `status`
         return look(backend.access, PATIENCE)
-    return status
-
-
-def _may_be_slow(node: NodeStatus) -> bool:
-    """Whether a server has not answered, although it is not known to be stopped or paused."""
-    return not node.accessible and node.state in ("running", "unreachable")
+    return backend.status()
