@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -11,14 +10,12 @@ import nbformat
 import pytest
 from playwright.sync_api import Page, Route, expect
 
-from tests.browser.test_student import WAIT_MS, is_last_step_of_saving, printed_address
-from tests.helpers.waiting import until
+from tests.browser.test_student import UNSAVED_TAB, WAIT_MS, is_last_step_of_saving, printed_address, wait_until
 
 pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles it
 
 #: Long enough for the next autosave to begin.
 SLOW_MS = 4000
-UNSAVED_TAB = ".lm-TabBar-tab.jp-mod-dirty"
 
 
 @pytest.fixture(scope="module")
@@ -58,12 +55,9 @@ def editor(chromium, lab, file) -> Iterator[Page]:
             page.get_by_text("| Idle").wait_for()
         page.locator(".cm-content", has_text="# start").click()
         page.keyboard.press("End")
-        type_and_wait_until_saved(page, file, " opened")
+        page.keyboard.insert_text(" opened")
+        wait_until_saved(page, file, " opened")
         yield page
-
-
-def wait_until(page: Page, what: str, condition: Callable[[], object]) -> None:
-    until(what, lambda: bool(page.title() and condition()), WAIT_MS / 1000)  # title() runs the routes
 
 
 def wait_until_saved(page: Page, file: Path, text: str) -> None:
@@ -71,11 +65,6 @@ def wait_until_saved(page: Page, file: Path, text: str) -> None:
     wait_until(page, f"the file has {text}", lambda: text in file.read_text() or dialog.count())
     assert not dialog.all_inner_texts()
     expect(page.locator(UNSAVED_TAB)).to_have_count(0, timeout=WAIT_MS)
-
-
-def type_and_wait_until_saved(page: Page, file: Path, text: str) -> None:
-    page.keyboard.insert_text(text)
-    wait_until_saved(page, file, text)
 
 
 def hold_an_autosave(page: Page) -> Route:
@@ -94,21 +83,14 @@ def hold_an_autosave(page: Page) -> Route:
     return held[0]
 
 
-@contextmanager
-def slow_autosave(page: Page) -> Iterator[None]:
-    """The server has written the file, but its reply arrives only after the block and a pause."""
-    write = hold_an_autosave(page)
-    reply = write.fetch()
-    yield
-    page.wait_for_timeout(SLOW_MS)
-    write.fulfill(response=reply)
-
-
 @pytest.mark.parametrize("file", [".ipynb", ".py"], indirect=True)
 def test_a_save_during_an_autosave_keeps_the_newest_text_and_reports_no_conflict(editor, file):
-    with slow_autosave(editor):
-        editor.keyboard.insert_text(" second")
-        editor.keyboard.press("ControlOrMeta+s")
+    write = hold_an_autosave(editor)
+    reply = write.fetch()  # the server has written the file, but the page does not know that yet
+    editor.keyboard.insert_text(" second")
+    editor.keyboard.press("ControlOrMeta+s")
+    editor.wait_for_timeout(SLOW_MS)
+    write.fulfill(response=reply)
     wait_until_saved(editor, file, "first second")
 
 

@@ -7,7 +7,7 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -21,6 +21,7 @@ from tests.helpers.waiting import until
 pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles it
 
 WAIT_MS = 120_000
+UNSAVED_TAB = ".lm-TabBar-tab.jp-mod-dirty"
 #: The whole output of a cell is in the window, or its start and at least 500 pixels.
 RESULT_IS_IN_VIEW = """(cell) => {
     const view = cell.closest(".jp-WindowedPanel-outer").getBoundingClientRect();
@@ -90,6 +91,10 @@ def press(page: Page, key: str = "Shift+Enter") -> None:
         expect(cell.locator(".jp-OutputArea")).not_to_contain_text("waiting for", timeout=WAIT_MS)
 
 
+def wait_until(page: Page, what: str, condition: Callable[[], object], seconds: float = WAIT_MS / 1000) -> None:
+    until(what, lambda: bool(page.title() and condition()), seconds)  # title() runs the page's routes
+
+
 def wait_until_idle(page: Page) -> None:
     expect(page.locator(".jp-InputPrompt", has_text="*")).to_have_count(0, timeout=WAIT_MS)
 
@@ -117,7 +122,7 @@ def save(page: Page, file: Path) -> None:
     with page.expect_response(is_last_step_of_saving):
         page.keyboard.press("ControlOrMeta+s")
     until("the lesson is saved", lambda: "GREEN" in file.read_text())
-    expect(page.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0, timeout=WAIT_MS)
+    expect(page.locator(UNSAVED_TAB)).to_have_count(0, timeout=WAIT_MS)
 
 
 def test_a_student_sees_each_result_of_lessons_01_and_04_and_continues_on_another_day(chromium, cluster, tmp_path):
@@ -185,4 +190,4 @@ def type_during_a_save(page: Page, file: Path) -> None:
     page.locator(".jp-CodeCell .cm-content", has_text="def visible").click()
     page.route("**/api/contents/**", type_before_writing)
     page.keyboard.insert_text(" ")
-    until("the late change is saved", lambda: page.title() and "# late" in file.read_text(), 300)  # title() runs routes
+    wait_until(page, "the late change is saved", lambda: "# late" in file.read_text(), 300)
