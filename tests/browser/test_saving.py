@@ -119,6 +119,19 @@ def test_a_save_that_times_out_lets_later_ones_pass_and_leaves_the_file_unsaved_
     expect(editor.locator(UNSAVED_TAB)).to_have_count(1, timeout=WAIT_MS)
 
 
+def test_a_save_is_repeated_if_one_that_had_timed_out_overwrites_it_before_its_reply(editor, file):
+    older = hold_an_autosave(editor)
+    editor.clock.fast_forward("00:25")
+    newer = hold_an_autosave(editor)
+    reply = newer.fetch()
+    editor.wait_for_timeout(SLOW_MS)
+    with editor.expect_response(lambda response: "hash=1" in response.url):  # the last step of an autosave
+        older.fulfill(response=older.fetch())
+    editor.wait_for_timeout(1000)
+    newer.fulfill(response=reply)
+    wait_until_saved(editor, file, "first first")
+
+
 @pytest.mark.parametrize("file", [".py"], indirect=True)
 def test_a_file_that_is_renamed_during_a_save_gets_its_text_if_the_student_overwrites_it(editor, file):
     write = hold_an_autosave(editor)

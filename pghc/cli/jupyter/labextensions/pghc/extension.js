@@ -57,6 +57,7 @@
       const changesBefore = changes;
       await save();
       if (changes !== changesBefore) file.model.dirty = true;
+      changes++; // this write may have replaced that of a save which is still running
     };
   }
 
