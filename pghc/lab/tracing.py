@@ -340,8 +340,13 @@ def changes(
     _check_distinct(primaries, tables)
     traced = []
     for table in tables:
+        previous = None
         for message, records in _changes_of(primaries, table, links, holds, topology):
-            label = f"{people.get(message.origin, message.origin)}'s {message.label}"
+            change = records[message.origin]
+            is_repeated = change.operation == "INSERT" and previous == (change.operation, change.text)
+            previous = change.operation, change.text
+            what = "insert of the same row" if is_repeated else message.label
+            label = f"{people.get(message.origin, message.origin)}'s {what}"
             traced.append((replace(message, label=f"{label} in {table}" if len(tables) > 1 else label), records))
     traced.sort(key=lambda pair: pair[0].seen[pair[0].origin])
     return with_unique_labels(_with_replicas(traced, replicas))
