@@ -24,7 +24,7 @@ def test_a_repeated_vote_breaks_the_obvious_five_servers(lesson: Lesson) -> None
 
 def test_a_deposed_leader_breaks_the_obvious_read(lesson: Lesson) -> None:
     assert "It was: yes." in lesson.shows("obvious-read")
-    assert "RED: Real-time order is broken: “read 1”" in lesson.shows("obvious-read")
+    assert "RED: Real-time order is broken: “read R1”" in lesson.shows("obvious-read")
 
 
 def test_the_extended_server_orders_the_real_chain(lesson: Lesson) -> None:

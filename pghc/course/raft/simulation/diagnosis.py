@@ -243,7 +243,7 @@ class _ReadWatcher:
         return damage
 
     def _judge(self, name: str, read: str, number: int, state: ServerState, committed: Log | None) -> Broken | None:
-        answers = f"{name} answers “{read}” with {number}"
+        answers = f"{name} answers “{read}” with the number {number}"
         before = self._highest_before[read]
         if number < before.number:
             given = f"{before.server} gave out {before.number} in term {before.term}, before this read began"

@@ -137,7 +137,9 @@ def _damage_caption(damage: str) -> str:
 
 def _describe_answers(server: str, sent: list[tuple[str, dict[str, Any]]]) -> list[str]:
     to_clients = [message for receiver, message in sent if receiver == CLIENT and is_answer(message)]
-    return [f"{server} answers {message.get('request')} with {message.get('number')}" for message in to_clients]
+    return [
+        f"{server} answers {message.get('request')} with the number {message.get('number')}" for message in to_clients
+    ]
 
 
 def _describe_messages(world: World) -> str:

@@ -161,7 +161,7 @@ class World:
 
     def new_request(self, kind: str) -> str:
         if kind == "read":
-            request = f"read {len(self.judge.reads) + 1}"
+            request = f"read R{len(self.judge.reads) + 1}"
         elif self._is_untidy and len(self.judge.requests) < len(SIMILAR_REQUESTS):
             request = SIMILAR_REQUESTS[len(self.judge.requests)]
         else:
@@ -251,7 +251,7 @@ class World:
 def is_request(text: str) -> bool:
     """Whether a client of the simulation may use this id."""
     stem = text.rstrip("0123456789")
-    return stem in _DRINKS or stem == "read "
+    return stem in _DRINKS or stem == "read R"
 
 
 def _client_of(request: object) -> str:
