@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import pairwise
+from collections.abc import Mapping, Sequence
+from itertools import groupby, pairwise
 from math import inf
 from textwrap import fill
 from typing import Any, NamedTuple
 
+from matplotlib.artist import Artist
 from matplotlib.axes import Axes
+from matplotlib.colors import LinearSegmentedColormap
 from matplotlib.patches import Patch, Rectangle
+from matplotlib.typing import ColorType
 
 from pghc.course.raft.moments import Moment, RaftDelivery, RoleChange, ShownServer
 from pghc.course.raft.state import RaftEntry
-from pghc.lab.plots.base import HALO, Plot, bare, bridge, key, legend_below, write
-from pghc.lab.plots.colours import FAULT, GREY, INK, RED, TERMS
+from pghc.lab.plots.base import Plot, arrow, bare, bridge, key, legend_below, title
+from pghc.lab.plots.colours import FAULT, GREY, INK, PLAIN, RED, TERMS
+from pghc.lab.plots.labels import ABOVE, BELOW, FINE, label, write
 
 _SNAPSHOT = "#BBBBBBA0"  # a veil over the entries
 #: Widths in inches: of the figure, and of the names to the left of the boxes.
-_FIGURE, _NAMES = 9.0, 1.3
-_LINE_INCHES = 0.15
+_FIGURE, _NAMES = 9.0, 1.65
+_LINE_INCHES = 0.17
 
 
 class Sizes(NamedTuple):
@@ -34,9 +38,9 @@ class Sizes(NamedTuple):
     height: float = inf
 
 
-ROOMY = Sizes(0.62, 0.44)
+ROOMY = Sizes(0.72, 0.47)
 #: A simulated run may be long, and its figure must fit on two screens.
-COMPACT = Sizes(0.495, 0.38, positions=6, height=16.0)
+COMPACT = Sizes(0.62, 0.42, positions=6, height=16.0)
 
 
 def draw_logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> Plot:
@@ -47,7 +51,7 @@ def draw_logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> 
     moments = [moment._replace(label=moment.label or str(number)) for number, moment in enumerate(moments, 1)]
     alt = " ".join(f"{moment.label}. {moment}" for moment in moments)
     width = int(min(max(len(server.log) for moment in moments for server in moment.servers), sizes.positions))
-    columns = min(max(int(_FIGURE / (_NAMES + sizes.box * max(width, 2) + 0.2)), 1), len(moments))
+    columns = min(max(int(_FIGURE / (_NAMES + sizes.box * max(width, 1) + 0.3)), 1), len(moments))
     inches = _FIGURE / columns
     size = len(moments[0].servers)
 
@@ -59,19 +63,20 @@ def draw_logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> 
         return heights
 
     shown = list(moments)
-    while 0.9 + sum(row_heights(shown)) > sizes.height and len(shown) > 2:
+    while 1.1 + sum(row_heights(shown)) > sizes.height and len(shown) > 2:
         shown.pop(_least_needed(shown))
     heights = row_heights(shown)
-    plot = Plot(_FIGURE, 0.9 + sum(heights))
+    plot = Plot(_FIGURE, 1.1 + sum(heights))
     panels = plot.subplots(len(heights), columns, squeeze=False).flatten()
     for axes in panels:
         axes.set_axis_off()
     left = -_NAMES / sizes.box
+    tints = _tints(shown)
     for axes, moment in zip(panels, shown, strict=False):
         axes.set_xlim(left, max((inches - _NAMES) / sizes.box - 0.3, width + 0.1))
         axes.set_ylim(size - 0.4, -0.55)
-        axes.set_title(_title(moment, inches), loc="left", fontsize=9, color=RED if moment.damage else INK)
-        _draw_panel(axes, moment, left, _positions(moment, width))
+        title(axes, _title(moment, inches), RED if moment.damage else INK)
+        _draw_panel(axes, moment, left, _positions(moment, width), tints)
     _draw_legend(plot, shown)
     if len(shown) < len(moments):
         heading += f" ({len(shown)} of {len(moments)} panels; the trace has every step)"
@@ -80,7 +85,14 @@ def draw_logs(moments: Sequence[Moment], heading: str, sizes: Sizes = ROOMY) -> 
 
 def _title(moment: Moment, inches: float) -> str:
     parts = filter(None, [f"{moment.label}.  {moment.text}", moment.damage])
-    return "\n".join(fill(part, int(13 * inches)) for part in parts)
+    return "\n".join(fill(part, int(11.3 * inches)) for part in parts)
+
+
+def _tints(moments: Sequence[Moment]) -> dict[int, ColorType]:
+    """A colour for each term that has an entry. A later term is darker."""
+    terms = sorted({entry.term for moment in moments for server in moment.servers for entry in server.log})
+    scale = LinearSegmentedColormap.from_list("terms", TERMS)
+    return {term: scale(place / max(len(terms) - 1, 2)) for place, term in enumerate(terms)}
 
 
 def _least_needed(moments: Sequence[Moment]) -> int:
@@ -110,67 +122,75 @@ def _positions(moment: Moment, count: int) -> range:
 
 
 def _draw_legend(plot: Plot, moments: Sequence[Moment]) -> None:
-    marks = [
+    marks: list[Artist] = [
         Patch(facecolor="white", edgecolor=GREY, label="entry"),
         Patch(facecolor="white", edgecolor=INK, linewidth=2.2, label="entry that some server has committed"),
     ]
     if any(server.dropped for moment in moments for server in moment.servers):
         marks.append(Patch(color=_SNAPSHOT, label="replaced by a snapshot"))
     if any(moment.lost for moment in moments):
-        label = "a committed entry is missing here"
-        marks.append(Patch(facecolor="white", edgecolor=RED, linewidth=2.2, linestyle="--", label=label))
-    legend_below(plot, handles=marks, ncols=len(marks))
+        meaning = "a committed entry is missing here"
+        marks.append(Patch(facecolor="white", edgecolor=RED, linewidth=2.2, linestyle="--", label=meaning))
+    if any(moment.message for moment in moments):
+        marks.append(key("a vote or a message"))
+    legend_below(plot, handles=marks, ncols=3 if len(marks) == 3 else 2)
 
 
-def _draw_panel(axes: Axes, moment: Moment, left: float, positions: range) -> None:
+def _draw_panel(axes: Axes, moment: Moment, left: float, positions: range, tints: Mapping[int, ColorType]) -> None:
     if moment.damage:
         axes.add_patch(Rectangle((0, 0), 1, 1, transform=axes.transAxes, color=RED, alpha=0.09, linewidth=0, zorder=0))
     for row, server in enumerate(moment.servers):
         _draw_server_label(axes, left, row, server)
         axes.plot([-0.04, -0.04], [row - 0.42, row + 0.42], color=GREY, linewidth=0.8)
         if 0 < len(server.log) < positions[0]:
-            axes.text(0.1, row, f"ends at position {len(server.log)}", va="center", fontsize=8, color="#666666")
+            write(axes, f"ends at position {len(server.log)}", (0, row), (5, 0), FINE, PLAIN, va="center")
         for position, entry in enumerate(server.log, 1):
             if position in positions:
-                _draw_entry(
-                    axes, positions.index(position), row, entry, committed=(position, entry) in moment.committed
-                )
+                at = (positions.index(position), row)
+                _draw_entry(axes, at, entry, tints[entry.term], committed=(position, entry) in moment.committed)
         if replaced := len([position for position in positions if position <= server.dropped]):
             axes.add_patch(Rectangle((0, row - 0.5), replaced, 1, color=_SNAPSHOT, linewidth=0, zorder=3.5))
     longest = max(len(server.log) for server in moment.servers)
     if longest > len(positions):
         note = f"positions {positions[0]} to {min(positions[-1], longest)} of {longest}"
-        axes.text(0.06, len(moment.servers) - 0.5, note, va="top", fontsize=7, color="#666666")
+        write(axes, note, (0.06, len(moment.servers) - 0.5), (0, -2), FINE, PLAIN, va="top")
     if moment.message:
         source, target = moment.message
-        bend = 0.4 / (target - source)
-        style = {"arrowstyle": "-|>", "color": INK, "connectionstyle": f"arc3,rad={bend}"}
-        axes.annotate("", (-0.15, target), (-0.15, source), arrowprops=style)
-    for row, position in moment.lost:
-        corner = (position - positions[0], row - 0.48)
-        axes.add_patch(Rectangle(corner, 1, 0.96, fill=False, edgecolor=RED, linewidth=2.4, linestyle="--", zorder=4))
+        bend = f"arc3,rad={0.3 / (target - source)}"
+        arrow(axes, (-0.15, source), (-0.15, target), INK, connectionstyle=bend, shrinkA=2, shrinkB=2)
+    _draw_losses(axes, moment.lost, positions[0])
+
+
+def _draw_losses(axes: Axes, lost: Sequence[tuple[int, int]], first: int) -> None:
+    """Draw one frame around each run of neighbouring positions at which a server lacks a committed entry."""
+    for _, run in groupby(enumerate(sorted(lost)), lambda each: (each[1][0], each[1][1] - each[0])):
+        (row, position), *following = (place for _, place in run)
+        frame = Rectangle((position - first, row - 0.49), 1 + len(following), 0.98, fill=False, zorder=4)
+        frame.set(edgecolor=RED, linewidth=2.4, linestyle="--")
+        axes.add_patch(frame)
 
 
 def _draw_server_label(axes: Axes, left: float, row: int, server: ShownServer) -> None:
-    leads = server.role.startswith("leader")
     colour = GREY if server.role == "dead" else INK
-    axes.text(left, row - 0.02, server.name, fontsize=9, color=colour, fontweight="bold" if leads else "normal")
+    weight = "bold" if server.role.startswith("leader") else "normal"
+    write(axes, server.name, (left, row), (0, 2), colour=colour, fontweight=weight)
     if server.commit is not None:
-        axes.text(left + 0.35, row - 0.02, f"commit = {server.commit}", fontsize=8, color=INK)
+        write(axes, f"commit = {server.commit}", (left, row), (15, 2), FINE, colour)
     elif server.vote:
-        axes.text(left + 0.35, row - 0.02, f"voted for {server.vote}", fontsize=7, color="#666666")
-    axes.text(left, row + 0.08, server.state, fontsize=7, va="top", color=INK if leads else "#666666")
+        write(axes, f"voted for {server.vote}", (left, row), (15, 2), FINE, colour)
+    write(axes, server.state, (left, row), (0, -9.5), FINE, colour)
 
 
-def _draw_entry(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed: bool) -> None:
+def _draw_entry(axes: Axes, at: tuple[int, int], entry: RaftEntry, tint: ColorType, *, committed: bool) -> None:
+    index, row = at
+    middle = (index + 0.5, row)
     if not entry.request:
-        axes.text(index + 0.5, row, "snap-\nshot", ha="center", va="center", fontsize=7, color="#666666")
+        write(axes, "snap-\nshot", middle, (0, 0), FINE, PLAIN, ha="center", va="center")
         return
-    tint = TERMS[(entry.term - 1) % len(TERMS)]
     edge, width = (INK, 2.2) if committed else (GREY, 0.8)
-    axes.add_patch(Rectangle((index + 0.06, row - 0.4), 0.88, 0.8, facecolor=tint, edgecolor=edge, linewidth=width))
-    axes.text(index + 0.5, row - 0.01, entry.request, ha="center", fontsize=8.5, color=INK)
-    axes.text(index + 0.5, row + 0.07, f"term {entry.term}", ha="center", va="top", fontsize=7, color=INK)
+    axes.add_patch(Rectangle((index + 0.05, row - 0.42), 0.9, 0.84, facecolor=tint, edgecolor=edge, linewidth=width))
+    write(axes, entry.request, middle, (0, 2), FINE, ha="center")
+    write(axes, f"term {entry.term}", middle, (0, -8.5), 8, ha="center")
 
 
 # The roles of real servers, as a space-time diagram
@@ -179,7 +199,7 @@ def _draw_entry(axes: Axes, index: int, row: int, entry: RaftEntry, *, committed
 _BARS: dict[str, tuple[float, dict[str, Any]]] = {
     "follower": (0.07, {"facecolor": GREY}),
     "candidate": (0.2, {"facecolor": "white", "edgecolor": INK, "hatch": "////"}),
-    "leader": (0.2, {"facecolor": TERMS[3], "edgecolor": INK}),
+    "leader": (0.2, {"facecolor": TERMS[-1], "edgecolor": INK}),
     "killed": (0.2, {"facecolor": FAULT}),
 }
 #: A bar needs this share of the figure's width for its label.
@@ -203,7 +223,7 @@ def draw_roles(
     spans = _spans(names, changes, start, end)
     width = 1000 * (end - start)
     heights = {name: -row for row, name in enumerate(names)}
-    plot = Plot(9, 1.6 + 0.85 * len(names))
+    plot = Plot(9, 1.8 + 0.95 * len(names))
     axes = plot.subplots()
     for span in spans:
         _draw_span(axes, span, heights[span.server], width, is_lowest=span.server == names[-1])
@@ -219,7 +239,7 @@ def draw_roles(
     axes.set_yticks(list(heights.values()), list(heights))
     axes.set_ylim(-len(names) + 0.4, 0.6)
     axes.set_xlim(0, width)
-    axes.set_xlabel("time in milliseconds", fontsize=9)
+    axes.set_xlabel("time in milliseconds")
     bare(axes)
     keys = [Patch(label=role, **look) for role, (_, look) in _BARS.items() if any(span.role == role for span in spans)]
     messages = [key("a leader's message (replies not shown)", colour=GREY), key("a message of an election")]
@@ -254,8 +274,7 @@ def _draw_span(axes: Axes, span: _RoleSpan, height: float, width: float, *, is_l
     if span.start > 0:
         axes.plot([span.start] * 2, [height - 0.1, height + 0.1], color=INK, linewidth=1, zorder=3)
     if span.role != "candidate" and span.end - span.start > _LABELLED_SHARE * width:
-        offset = (3, -20 if is_lowest else 10)
-        write(axes, _label(span), (span.start, height), offset, 9, zorder=5, path_effects=HALO)
+        label(axes, _label(span), ((span.start + span.end) / 2, height), BELOW if is_lowest else ABOVE)
 
 
 def _draw_election_message(
@@ -264,8 +283,7 @@ def _draw_election_message(
     """Draw an arrow with its kind. A question has its label on the left, so that it does not cover the reply's."""
     bridge(axes, start, end, INK, linewidth=1.6, shrinkA=2, shrinkB=2)
     middle = ((start[0] + end[0]) / 2, (start[1] + end[1]) / 2)
-    offset, side = ((-6, 0), "right") if is_question else ((6, 0), "left")
-    write(axes, f"“{kind}”", middle, offset, 9, ha=side, va="center", zorder=5, path_effects=HALO)
+    label(axes, f"“{kind}”", middle, (-1 if is_question else 1, 0))
 
 
 def _heading(spans: Sequence[_RoleSpan]) -> str:

@@ -6,7 +6,7 @@ that it shows in black and white.
 """
 
 from pghc.lab.plots.appends_over_time import appends
-from pghc.lab.plots.base import HALO, Plot
+from pghc.lab.plots.base import Plot
 from pghc.lab.plots.causality import causes, happens_before
 from pghc.lab.plots.fork_trees import ancestry, fork_tree
 from pghc.lab.plots.judged_calls import calls
@@ -17,7 +17,6 @@ from pghc.lab.plots.spacetime_diagrams import spacetime
 from pghc.lab.writes import Message, behind_refused, inversions, shown
 
 __all__ = [
-    "HALO",
     "Message",
     "Plot",
     "Rung",

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from textwrap import fill
 from typing import NamedTuple
 
 from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
 from pghc.host.wording import listed
-from pghc.lab.plots.base import HALO, Plot, bare, colour_of, legend_below, write
+from pghc.lab.plots.base import Plot, bare, colour_of, legend_below, title
 from pghc.lab.plots.colours import FAULT, GREY, INK, RED, STYLES
+from pghc.lab.plots.labels import FINE, write
 from pghc.lab.runs.fault_log import Fault
 from pghc.lab.runs.results import Run
 
@@ -21,7 +21,7 @@ _CROSS = "last append of a silent region"
 #: Points of one line. A screen shows no more.
 _POINTS = 2000
 #: In inches: the figure's width, the least width of a panel, a panel's height, a line of labels, and a letter.
-_WIDTH, _PANEL_WIDTH, _PANEL_HEIGHT, _LANE, _LETTER = 9.0, 7.8, 1.7, 0.2, 0.066
+_WIDTH, _PANEL_WIDTH, _PANEL_HEIGHT, _LANE, _LETTER = 9.0, 7.8, 1.7, 0.23, 0.074
 
 
 class _Label(NamedTuple):
@@ -44,11 +44,12 @@ def appends(runs: Sequence[tuple[str, Run]], regions: Sequence[str] = ()) -> Plo
     heights = [_PANEL_HEIGHT + _LANE * each for each in lanes] or [_PANEL_HEIGHT]
     plot = Plot(_WIDTH, 1.3 + sum(height + 0.55 for height in heights))
     panels = plot.subplots(len(heights), sharex=True, squeeze=False, height_ratios=heights)[:, 0]
+    most = max((len(made.times) for _, run in runs for made in run.over_time.values()), default=0)
     for axes, (name, run), placed, height in zip(panels, runs, labels, heights, strict=False):
-        _draw_appends(axes, run, regions, _PANEL_HEIGHT / height)
+        _draw_appends(axes, run, regions, max(most, 1), _PANEL_HEIGHT / height)
         _draw_faults(axes, run.faults, placed, seconds, _LANE / height)
         colour = RED if run.progress.live is False or run.verdict.valid is False else INK
-        axes.set_title(fill(_summary(name, run), 115), x=0, ha="left", fontsize=9, color=colour)
+        title(axes, _summary(name, run), colour)
     panels[-1].set_xlim(0, seconds)
     panels[-1].set_xlabel("seconds")
     lines = {line.get_label(): line for axes in panels for line in axes.get_legend_handles_labels()[0]}
@@ -57,8 +58,8 @@ def appends(runs: Sequence[tuple[str, Run]], regions: Sequence[str] = ()) -> Plo
     return plot.state(_conclusion(runs), " ".join(_in_words(name, run) for name, run in runs))
 
 
-def _draw_appends(axes: Axes, run: Run, regions: Sequence[str], share: float) -> None:
-    """One rising line per region, in the lower ``share`` of the panel. A cross marks where a region fell silent."""
+def _draw_appends(axes: Axes, run: Run, regions: Sequence[str], most: int, share: float) -> None:
+    """One rising line per region, with a cross where it fell silent. ``most`` appends fill ``share`` of the panel."""
     for region, made in run.over_time.items():
         total = len(made.times)
         counts = [*range(1, total + 1, total // _POINTS + 1), total] if total else []
@@ -69,10 +70,9 @@ def _draw_appends(axes: Axes, run: Run, regions: Sequence[str], share: float) ->
         if region in run.progress.silent:
             mark = RED if run.progress.live is False else GREY
             axes.plot(made.last, total, "X", color=mark, markersize=8, label=_CROSS, clip_on=False, zorder=4)
-    most = max(1, *(len(made.times) for made in run.over_time.values()))
     axes.set_yticks([tick for tick in MaxNLocator(4, integer=True).tick_values(0, most) if tick <= 1.08 * most])
-    axes.set_ylim(0, 1.08 * most / share)
-    axes.set_ylabel("appends so far", fontsize=9, y=share / 2)
+    axes.set_ylim(-0.05 * most, 1.08 * most / share)
+    axes.set_ylabel("appends so far", y=share / 2)
     bare(axes, left=True)
 
 
@@ -104,7 +104,7 @@ def _draw_faults(axes: Axes, faults: Sequence[Fault], labels: Sequence[_Label], 
     for label in labels:
         bottom = 1 - lane * (label.lane + 1)
         axes.broken_barh([span(label.fault)], (bottom, lane / 7), transform=across, color=GREY, linewidth=0)
-        write(axes, label.fault.name, (label.start, bottom), (1, 4), xycoords=across, path_effects=HALO)
+        write(axes, label.fault.name, (label.start, bottom), (1, 5), FINE, xycoords=across)
 
 
 def _summary(name: str, run: Run) -> str:

@@ -21,5 +21,5 @@ RED, GREY, INK = "#D55E00", "#8C8C8C", "#222222"
 
 #: For faults, for rows that are held back, and for data without a region.
 FAULT, HELD, PLAIN = "#EEDDCC", "#F0E442", "#555B66"
-#: Raft's terms take these in turn.
-TERMS = ("#F3F0FC", "#C4B8EC", "#E0D9F7", "#AC9CE2")
+#: Raft's terms range from the first of these to the second.
+TERMS = ("#FAF8FF", "#A08CE0")

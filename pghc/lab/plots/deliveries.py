@@ -15,14 +15,17 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
 from pghc.errors import BadInput
-from pghc.lab.plots.base import HALO, Plot, Point, arrow, bridge, check_panels, key, legend_below, write
+from pghc.lab.plots.base import Plot, arrow, bridge, check_panels, key, legend_below, title
 from pghc.lab.plots.colours import COLOURS, FAULT, GREY, HELD, INK, PLAIN, RED
+from pghc.lab.plots.labels import ABOVE, BELOW, FINE, Point, cut_off, label, points, write
 from pghc.lab.plots.spacetime_diagrams import held_back, wait_key
 from pghc.lab.plots.spacetime_layout import check_traced, with_replicas
 from pghc.lab.writes import Message, check_drawable, checked_writes
 
 #: The minimum distance after an event in the reading region and after a write, and the width that time adds in all.
 STEP, WRITE_STEP, TIME_WIDTH = 1.0, 1.7, 6.0
+#: The table of a run lists this many deliveries, and cuts off a label after this many letters.
+_MOST_ROWS, _ROW_LETTERS = 12, 24
 
 
 def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[Message]], fault: str = "") -> Plot:
@@ -37,19 +40,20 @@ def deliveries(regions: Sequence[str], reader: str, runs: Mapping[str, Sequence[
     check_drawable(sum(map(len, runs.values())))
     if empty := [name for name, writes in runs.items() if not writes]:
         raise BadInput(f"the run {empty[0]!r} has no write", "Call db.trace(table) before you insert.")
-    plot = Plot(9, 1.0 + len(runs) * (0.7 + 0.65 * len(lanes)))
-    panels = plot.subplots(len(runs), 2, squeeze=False, width_ratios=[3.2, 1])
+    rows = min(max(map(len, runs.values())), _MOST_ROWS)
+    plot = Plot(9, 1.2 + len(runs) * (0.7 + max(0.7 * len(lanes), 0.55 * rows)))
+    panels = plot.subplots(len(runs), 2, squeeze=False, width_ratios=[2.8, 1])
     findings = []
     broken = []
     for (diagram, table), (name, writes) in zip(panels, runs.items(), strict=True):
         run = _DeliveryRun(regions, lanes, reader, writes, fault)
         run.draw_diagram(diagram)
         run.draw_table(table)
-        diagram.set_title(f"{name}: {run.finding()}", loc="left", fontsize=11, color=RED if run.early else INK)
+        title(diagram, f"{name}: {run.finding()}", RED if run.early else INK, letters=75)
         findings.append(f"{name}: {run.description()}")
         if run.early:
             broken.append(name)
-    panels[-1][0].set_xlabel("time runs to the right, not to scale", fontsize=9)
+    panels[-1][0].set_xlabel("time runs to the right, not to scale")
     keys = [key(f"written, or delivered in {reader}", "o", size=10), key(f"travels to {reader}")]
     keys.append(Line2D([], [], color=GREY, linestyle=":", label="from a cause to its effect"))
     keys.append(key("delivered before its cause", "o", RED, 10))
@@ -96,7 +100,7 @@ class _DeliveryRun:
         self._writes = writes
         self.delivered = sorted((each for each in writes if reader in each.seen), key=lambda each: each.seen[reader])
         self.early = [each for each in self.delivered if self._lacks_a_cause(each)]
-        self._held = {label: arrived for (label, region), arrived in held_back(writes).items() if region == reader}
+        self._held = {name: arrived for (name, region), arrived in held_back(writes).items() if region == reader}
         sent = [each.seen[each.origin] for each in writes]
         received = [*self._held.values(), *(each.seen[reader] for each in self.delivered)]
         moments = sorted({*sent, *received})
@@ -118,9 +122,9 @@ class _DeliveryRun:
     def description(self) -> str:
         """The panel in words: its finding, the order of delivery, and what each held-back write has waited for."""
         text = f"{self.finding()}, in the order {' / '.join(each.label for each in self.delivered)}"
-        for label, arrived in self._held.items():
+        for name, arrived in self._held.items():
             awaited = next(each for each in self.delivered if each.seen[self._reader] > arrived)
-            text += f" (“{label}” arrives before “{awaited.label}” is delivered, and is held back)"
+            text += f" (“{name}” arrives before “{awaited.label}” is delivered, and is held back)"
         return text
 
     def draw_diagram(self, axes: Axes) -> None:
@@ -128,41 +132,45 @@ class _DeliveryRun:
             axes.axhline(row, color=GREY, linewidth=1, zorder=1)
         if self._fault:
             row, back = self._lanes.index(self._reader), self._first_arrival - STEP
-            axes.hlines(row, -1.5, back, color="white", linewidth=3, linestyle=(0, (2, 1)))
+            axes.hlines(row, -1.5, back, color="white", linewidth=points(3), linestyle=(0, (2, 1)))
             ground = {"boxstyle": "round,pad=0.4", "color": FAULT}
-            write(axes, self._fault, ((back - 1.5) / 2, row), (0, 0), 10, ha="center", va="center", bbox=ground)
+            write(axes, self._fault, ((back - 1.5) / 2, row), (0, 0), ha="center", va="center", bbox=ground)
         for message in self._writes:
             sent = self._point(message.origin, message.seen[message.origin])
             self._draw_number(axes, message, sent, self._colour(message))
-            write(axes, message.label, sent, (0, 11), 9, ha="center", path_effects=HALO, zorder=5)
+            label(axes, message.label, sent, ABOVE, letters=16)
             for cause in self._causes(message)[-1:]:
                 arrow(axes, self._point(cause.origin, cause.seen[cause.origin]), sent, GREY, linestyle=":")
             if message in self.delivered and message.origin != self._reader:
                 self._draw_way(axes, message, sent)
         axes.set_xlim(-1.5, self._end)
-        axes.set_ylim(len(self._lanes) - 0.4, -0.7)
+        axes.set_ylim(len(self._lanes) - 0.3, -0.75)
         axes.set_yticks(range(len(self._lanes)), self._lanes)
         axes.set_xticks([])
-        axes.tick_params(left=False, labelsize=9)
+        axes.tick_params(left=False)
         axes.set_frame_on(False)
 
     def draw_table(self, axes: Axes) -> None:
-        write(axes, f"Order in {self._reader}", (0, 0.4), (-8, 0), 9, va="center", fontweight="bold")
-        for row, message in enumerate(self.delivered, 1):
+        write(axes, f"Order in {self._reader}", (0, 0.4), (-8, 0), va="center", fontweight="bold")
+        for row, message in enumerate(self.delivered[:_MOST_ROWS], 1):
             is_early = message in self.early
             self._draw_number(axes, message, (0, row), RED if is_early else self._colour(message))
             colour, weight = (RED, "bold") if is_early else (INK, "normal")
-            write(axes, message.label, (0, row), (13, 0), 10, colour, va="center", fontweight=weight)
+            write(
+                axes, cut_off(message.label, _ROW_LETTERS), (0, row), (13, 0), colour=colour, va="center", weight=weight
+            )
             arrived = self._held.get(message.label, message.seen[self._reader])
             times = []
             if not self._fault:  # otherwise this time says nothing about the link
                 times.append(f"travels for {_duration(arrived - message.seen[message.origin])}")
             if message.label in self._held:
                 times.append(f"is held back for {_duration(message.seen[self._reader] - arrived)}")
-            write(axes, "\n".join(times), (0, row), (13, -7), 8, PLAIN, va="top", linespacing=1)
+            write(axes, "\n".join(times), (0, row), (13, -7), FINE, PLAIN, va="top")
         axes.set_xlim(-0.15, 1)
-        axes.set_ylim(len(self.delivered) + 0.9, 0.1)
-        axes.set_axis_off()
+        if more := len(self.delivered[_MOST_ROWS:]):
+            axes.set_xlabel(f"and {more:,} more")
+        axes.set_ylim(min(len(self.delivered), _MOST_ROWS) + 0.9, 0.1)
+        axes.set(xticks=[], yticks=[], frame_on=False)
 
     def _draw_way(self, axes: Axes, message: Message, sent: Point) -> None:
         """Draw a write's arrow to the reading region, and a bar for any time that the write was held back."""
@@ -170,10 +178,9 @@ class _DeliveryRun:
         arrived = delivered = self._point(self._reader, message.seen[self._reader])
         if message.label in self._held:
             arrived = self._point(self._reader, self._held[message.label])
-            axes.hlines(arrived[1], arrived[0], delivered[0], color=HELD, linewidth=9)
+            axes.hlines(arrived[1], arrived[0], delivered[0], color=HELD, linewidth=points(9))
             axes.plot(*arrived, "o", color="white", markeredgecolor=colour, markersize=7, zorder=4)
-            drop = 12 + 10 * (list(self._held).index(message.label) % 2)  # neighbouring labels would overlap
-            write(axes, f"{self._writes.index(message) + 1} is held back", arrived, (-8, -drop), va="top")
+            label(axes, f"{self._writes.index(message) + 1} is held back", arrived, BELOW, FINE)
         if self._fault:
             sent = self._draw_wait_at_sender(axes, message, sent, arrived)
         bridge(axes, sent, arrived, colour, linewidth=width, shrinkA=0, shrinkB=8 if arrived == delivered else 3)
@@ -190,7 +197,7 @@ class _DeliveryRun:
     def _draw_number(self, axes: Axes, message: Message, at: Point, colour: str) -> None:
         axes.plot(*at, "o", color=colour, markersize=15, zorder=4)
         number = str(self._writes.index(message) + 1)
-        write(axes, number, at, (0, -1), 9, "white", ha="center", va="center", fontweight="bold", zorder=5)
+        write(axes, number, at, (0, -1), FINE, "white", ha="center", va="center", fontweight="bold", zorder=5)
 
     def _causes(self, message: Message) -> list[Message]:
         """The writes that the region of ``message`` had delivered when it wrote."""

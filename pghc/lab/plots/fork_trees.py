@@ -13,8 +13,9 @@ from matplotlib.ticker import MaxNLocator
 
 from pghc.app.histories.verdict import count, counted
 from pghc.core.chain import ROOT, Row, link
-from pghc.lab.plots.base import Plot, Position, arrow, bare, check_count, key, legend_below, write_hash
+from pghc.lab.plots.base import Plot, Position, arrow, bare, check_count, key, legend_below
 from pghc.lab.plots.colours import COLOURS, INK, MARKERS, RED
+from pghc.lab.plots.labels import BELOW, label
 
 #: How many earlier entries are tried as an entry's predecessor. Each try costs a hash.
 _LOOK_BACK = 64
@@ -54,7 +55,7 @@ def fork_tree(
     remedy = "Draw a part. Give fork_tree a first and a last number, or lab.plot.forks fewer entries."
     check_count(len(_between(rows, first, last)), MOST_ENTRIES, "entries", remedy)
     tree = lay_out(ancestry(rows), first, last, nodes)
-    plot = Plot(9, 1.8 + 0.75 * max(tree.branch_count, 2))
+    plot = Plot(9, 2.0 + 0.75 * max(tree.branch_count, 2))
     axes = plot.subplots()
     if tree.root is not None:
         _draw_root(axes, tree.root)
@@ -65,16 +66,19 @@ def fork_tree(
     if tree.writers:
         _draw_legend(plot, tree)
     axes.set_yticks([])
-    axes.margins(x=0.06, y=0.3)
+    axes.margins(x=0.06)
+    heights = [entry.at.y for entry in tree.entries] or [0]
+    axes.set_ylim(min(heights) - 0.65, max(heights) + 0.65)
     axes.xaxis.set_major_locator(MaxNLocator(integer=True))
-    axes.set_xlabel("the entry's number (zk_id); below each entry is the start of its hash", fontsize=9)
+    part = f" ({len(tree.entries):,} of {len(rows):,} entries are drawn)" if len(tree.entries) < len(rows) else ""
+    axes.set_xlabel(f"the entry's number (zk_id); beside each entry is the start of its hash{part}")
     bare(axes)
     return plot.state(heading or tree.heading, f"Tree of entries by the hash they follow: {tree.description}")
 
 
 def _draw_root(axes: Axes, at: Position) -> None:
     axes.plot(at.x, at.y, "s", color="white", markeredgecolor=INK, markersize=10, zorder=3)
-    axes.annotate("empty\nchain", at, xytext=(0, -11), textcoords="offset points", fontsize=7, ha="center", va="top")
+    label(axes, "empty\nchain", at, BELOW)
 
 
 def _draw_link(axes: Axes, placed: _Link) -> None:
@@ -97,7 +101,7 @@ def _draw_entry(axes: Axes, entry: _Entry) -> None:
         markeredgewidth=edge_width,
         zorder=3,
     )
-    write_hash(axes, entry.row, entry.at.y, RED if entry.is_wrong else INK)
+    label(axes, entry.row.hash[:4], entry.at, BELOW, colour=RED if entry.is_wrong else INK, family="monospace")
 
 
 def _draw_legend(plot: Plot, tree: _Tree) -> None:
@@ -112,7 +116,7 @@ def _draw_legend(plot: Plot, tree: _Tree) -> None:
         keys.append(key(meaning, "o", RED, 9, markerfacecolor="white", markeredgewidth=2))
     if any(each.bend is not None for each in tree.links):
         keys.append(Line2D([], [], color=RED, linewidth=2.2, linestyle="--", label="skips a number"))
-    legend_below(plot, handles=keys, ncols=2 if len(keys) > 4 else 4, columnspacing=1)
+    legend_below(plot, handles=keys, ncols=2)
 
 
 # The layout of a fork tree, which draws nothing

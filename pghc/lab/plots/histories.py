@@ -8,8 +8,9 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
 from pghc.lab.linearizability import Call, contradicting_reads, explanation, linearization
-from pghc.lab.plots.base import HALO, Plot, bare, legend_below, write
-from pghc.lab.plots.colours import GREY, INK, PLAIN, RED
+from pghc.lab.plots.base import Plot, bare, key, legend_below, title
+from pghc.lab.plots.colours import INK, PLAIN, RED
+from pghc.lab.plots.labels import ABOVE, FINE, label, write
 
 #: By each time at which a call starts or ends, its place on the axis.
 Places = dict[float, int]
@@ -21,7 +22,7 @@ def histories(named: Mapping[str, Sequence[Call]]) -> Plot:
     One panel per history. Starts and ends are in the order of time, not to scale.
     """
     all_calls = {name: [Call(*call) for call in history] for name, history in named.items()}
-    heights = [0.7 + 0.42 * len(_clients(calls)) for calls in all_calls.values()]
+    heights = [0.7 + 0.5 * len(_clients(calls)) for calls in all_calls.values()]
     plot = Plot(9, 1.1 + sum(heights))
     panels = plot.subplots(len(heights), 1, squeeze=False, height_ratios=heights)[:, 0]
     verdicts = []
@@ -31,11 +32,11 @@ def histories(named: Mapping[str, Sequence[Call]]) -> Plot:
         _draw(axes, calls, order)
         verdicts.append(order is not None)
         descriptions.append(f"{name}: {explanation(calls)}")
-        axes.set_title(name, x=0, ha="left", fontsize=10, color=INK)
-    panels[-1].set_xlabel("time, not to scale; a bar leads from the start of a call to its end", fontsize=9)
+        title(axes, name)
+    panels[-1].set_xlabel("time, not to scale; a bar leads from the start of a call to its end")
     keys = []
     if any(verdicts):
-        keys.append(Line2D([], [], marker="o", color=INK, linewidth=0.8, label="when each call can have taken effect"))
+        keys.append(key("when each call can have taken effect, numbered in order", "o", size=10))
     if not all(verdicts):
         keys.append(Line2D([], [], color=RED, linewidth=7, label="reads that no order explains"))
     legend_below(plot, handles=keys, ncols=len(keys))
@@ -66,11 +67,12 @@ def _draw(axes: Axes, calls: Sequence[Call], order: Sequence[Call] | None) -> No
     if order:
         heights = [-clients.index(call.client) for call in order]
         moments = _moments(order, places)
-        axes.plot(moments, heights, color=GREY, linewidth=0.8, zorder=1)
-        axes.plot(moments, heights, "o", color=INK, markeredgecolor="white", markersize=8, zorder=4)
+        axes.plot(moments, heights, "o", color=INK, markeredgecolor="white", markersize=16, zorder=4)
+        for place, at in enumerate(zip(moments, heights, strict=True), 1):
+            write(axes, str(place), at, (0, -1), FINE, "white", ha="center", va="center", zorder=5)
     axes.set_yticks([-lane for lane in range(len(clients))], clients)
     axes.set_ylim(0.5 - len(clients), 0.8)
-    axes.set_xlim(-0.3, len(places))
+    axes.set_xlim(-0.5, len(places) - 0.5)
     axes.set_xticks([])
     bare(axes)
 
@@ -81,9 +83,9 @@ def _draw_call(axes: Axes, call: Call, places: Places, height: int, colour: str)
     style = "-" if call.is_answered else ":"
     width = 7 if is_wrong else 4
     axes.plot([start, end], [height, height], color=colour, linewidth=width, linestyle=style, solid_capstyle="butt")
-    label = f"{call.kind}s {call.value!r}" + ("" if call.is_answered else ", no answer")
+    text = f"{call.kind}s {call.value!r}" + ("" if call.is_answered else ", no answer")
     ink, weight = (RED, "bold") if is_wrong else (INK, "normal")
-    write(axes, label, (start, height), (0, 7), 9, ink, fontweight=weight, path_effects=HALO)
+    label(axes, text, ((start + end) / 2, height), ABOVE, colour=ink, fontweight=weight)
 
 
 def _moments(order: Sequence[Call], places: Places) -> list[float]:

@@ -1,10 +1,9 @@
-"""Judged histories: a bar per call, and the calls that contradict each other in red."""
+"""Judged histories: a bar per call, and the reads that break a promise in red."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from textwrap import fill
 from typing import NamedTuple
 
 from matplotlib.axes import Axes
@@ -14,43 +13,44 @@ from pghc.lab.consistency.lists_and_sets import GUARANTEES
 from pghc.lab.consistency.operations import Operation, span, told_about
 from pghc.lab.consistency.orders import MODELS
 from pghc.lab.consistency.verdict import Promises
-from pghc.lab.plots.base import HALO, Plot, bare, check_panels, legend_below, write
+from pghc.lab.plots.base import Plot, bare, check_panels, legend_below, title
 from pghc.lab.plots.colours import INK, PLAIN, RED
+from pghc.lab.plots.labels import ABOVE, BELOW, label
 
 #: With more bars in a panel, their labels would overlap.
 MOST_BARS = 12
 
 
 class _Bar(NamedTuple):
-    """An operation's bar, from the column of its call to the column of its answer."""
+    """An operation's bar, from the column of its call to that of its answer. ``fault`` is empty if it is right."""
 
     operation: Operation
     label: str
     lane_index: int
     start: int
     end: int
-    is_wrong: bool
-    is_stale: bool
+    fault: str
 
 
 def calls(judged: Mapping[str, Promises], heading: str = "") -> Plot:
     """A figure with one panel per history, one line per process, and one bar from each call to its answer.
 
     Calls and answers are in order of time, not to scale. The title of a panel names the strongest promise that the
-    history kept. Red operations contradict the next stronger one, or a session guarantee that the title names.
-    Every stale read of a list or a set is red too, and is labelled as stale. A history of more than 12 operations is
+    history kept. Red reads contradict the next stronger one, or a session guarantee that the title names, and a
+    note below each says which. Every stale read of a list or a set is red, too. A history of more than 12 operations is
     cut down to those of its `Kept.why_no_more`, or else to its beginning.
     """
     check_panels(judged, "decide(operations)", Promises)
     drawn = {name: _excerpt(kept) for name, kept in judged.items()}
     lanes = sorted({each.process for operations in drawn.values() for each in operations}, key=str)
-    plot = Plot(9, 1.0 + len(judged) * (0.45 + 0.34 * len(lanes)))
+    plot = Plot(9, 1.3 + len(judged) * (0.45 + 0.6 * len(lanes)))
     panels = plot.subplots(len(judged), 1, squeeze=False)[:, 0]
     for axes, (name, kept) in zip(panels, judged.items(), strict=True):
         _draw_panel(axes, _bars(kept, drawn[name], lanes), lanes)
-        axes.set_title(fill(_panel_title(name, kept, len(drawn[name])), 110), x=0, ha="left", fontsize=10, color=INK)
+        title(axes, _panel_title(name, kept, len(drawn[name])))
+    panels[-1].set_xlabel("time runs to the right, not to scale; a bar leads from a call to its answer")
     if any(kept.why_no_more for kept in judged.values()):
-        red = Line2D([], [], color=RED, linewidth=5, label="these calls contradict a guarantee that the history breaks")
+        red = Line2D([], [], color=RED, linewidth=5, label="a read that breaks a guarantee")
         legend_below(plot, handles=[red])
     description = "; ".join(f"{name}: {kept}" for name, kept in judged.items())
     alt = f"Calls and answers in the order of time, what contradicts in red. {description}"
@@ -68,12 +68,12 @@ def _excerpt(kept: Promises) -> Sequence[Operation]:
 
 
 def _panel_title(name: str, kept: Promises, drawn: int) -> str:
-    title = f"{name}: {kept.summary}"
+    text = f"{name}: {kept.summary}"
     if kept.why_no_more and kept.strongest in MODELS:
-        title += f", not {kept.why_no_more.promise}"
+        text += f", not {kept.why_no_more.promise}"
     if drawn < len(kept.operations):
-        title += f" ({drawn} of {len(kept.operations):,} operations are drawn)"
-    return title
+        text += f" ({drawn} of {len(kept.operations):,} operations are drawn)"
+    return text
 
 
 def _calls_heading(judged: Mapping[str, Promises]) -> str:
@@ -89,16 +89,19 @@ def _calls_heading(judged: Mapping[str, Promises]) -> str:
     return f"{len(linearizable)} of {len(judged)} histories are linearizable"
 
 
-def _contradicting_calls(kept: Promises) -> list[Operation]:
-    """The calls that contradict the promises which the title of their panel names as broken."""
-    operations: list[Operation] = []
-    if kept.why_no_more:
-        operations.extend(kept.why_no_more.operations)
+def _broken_promises(kept: Promises) -> dict[Operation, list[str]]:
+    """For each read at fault, what it breaks. The writes and reads that it contradicts are not at fault."""
+    broken: dict[Operation, list[str]] = {}
     if kept.strongest not in MODELS:
         for name in GUARANTEES:
             if name in kept.broken:
-                operations.extend(kept.broken[name].operations)
-    return operations
+                broken.setdefault(kept.broken[name].operations[-1], []).append(f"breaks {name}")
+    why = kept.why_no_more
+    if why and not broken.keys() & set(why.operations):
+        reads = [each for each in why.operations if each.op == "read"]
+        at_fault = reads[-1:] if why.anomaly == "stale read" else reads
+        broken |= {read: [f"not {why.promise}"] for read in at_fault}
+    return broken
 
 
 def _bars(kept: Promises, operations: Sequence[Operation], lanes: Sequence[str]) -> list[_Bar]:
@@ -107,15 +110,15 @@ def _bars(kept: Promises, operations: Sequence[Operation], lanes: Sequence[str])
     ends = [math.inf if operation.answered is None else operation.answered for operation in operations]
     times = sorted({*starts, *ends})
     columns = {time: column for column, time in enumerate(times)}
-    wrong = _contradicting_calls(kept)
+    broken = _broken_promises(kept)
     values = kept.why_no_more.values if kept.why_no_more else ()
     bars = []
     for operation, start, end in zip(operations, starts, ends, strict=True):
         lane_index = lanes.index(operation.process)
-        is_stale = kept.kind != "register" and _is_stale(operation, operations)
-        is_wrong = is_stale or operation in wrong
-        label = f"{operation.op}s {told_about(operation, values)}"
-        bars.append(_Bar(operation, label, lane_index, columns[start], columns[end], is_wrong, is_stale))
+        faults = ["stale"] if kept.kind != "register" and _is_stale(operation, operations) else []
+        faults += broken.get(operation, [])
+        text = f"{operation.op}s {told_about(operation, values)}"
+        bars.append(_Bar(operation, text, lane_index, columns[start], columns[end], ", ".join(faults)))
     return bars
 
 
@@ -131,16 +134,15 @@ def _draw_panel(axes: Axes, bars: Sequence[_Bar], lanes: Sequence[str]) -> None:
         _draw_bar(axes, bar)
         columns.update((bar.start, bar.end))
     axes.set_yticks([-index for index in range(len(lanes))], list(lanes))
-    axes.set_ylim(-len(lanes) + 0.5, 0.9)
-    axes.set_xlim(-0.3, len(columns) + 0.7)
+    axes.set_ylim(-len(lanes) + 0.35, 0.6)
+    axes.set_xlim(-0.5, len(columns))
     axes.set_xticks([])
     bare(axes)
-    axes.spines["bottom"].set_visible(False)
 
 
 def _draw_bar(axes: Axes, bar: _Bar) -> None:
     height = -bar.lane_index
-    colour, width, tick_width = (RED, 5, 2) if bar.is_wrong else (PLAIN, 3, 1)
+    colour, width, tick_width = (RED, 5, 2) if bar.fault else (PLAIN, 3, 1)
     axes.plot(
         [bar.start, bar.end],
         [height, height],
@@ -152,7 +154,8 @@ def _draw_bar(axes: Axes, bar: _Bar) -> None:
         markersize=9,
         markeredgewidth=tick_width,
     )
-    ink, weight = (RED, "bold") if bar.is_wrong else (INK, "normal")
-    write(axes, bar.label, (bar.start, height), (0, 5), 7.5, ink, fontweight=weight, path_effects=HALO)
-    if bar.is_stale:
-        write(axes, "stale", (bar.end, height), (5, 0), 7.5, RED, va="center", fontstyle="italic")
+    ink, weight = (RED, "bold") if bar.fault else (INK, "normal")
+    middle = ((bar.start + bar.end) / 2, height)
+    label(axes, bar.label, middle, ABOVE, colour=ink, fontweight=weight)
+    if bar.fault:
+        label(axes, bar.fault, middle, BELOW, colour=RED, fontstyle="italic", letters=32)

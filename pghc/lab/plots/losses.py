@@ -7,8 +7,9 @@ from collections.abc import Mapping, Sequence
 from matplotlib.axes import Axes
 
 from pghc.app.histories.verdict import few
-from pghc.lab.plots.base import Plot, bare, write
+from pghc.lab.plots.base import Plot, bare
 from pghc.lab.plots.colours import COLOURS, GREY, INK, RED
+from pghc.lab.plots.labels import write
 from pghc.lab.writes import Message
 
 #: The height of each lane.
@@ -92,7 +93,7 @@ def _draw_bar(axes: Axes, lane: int, since: Mapping[str, float], until: float, c
 
 def _draw_note(axes: Axes, text: str, seconds: float, height: float, points: int, colour: str = INK) -> None:
     """Text that many ``points`` to the right of a place, or to its left if they are negative."""
-    write(axes, text, (seconds, height), (points, 0), 9, colour, ha="left" if points > 0 else "right", va="center")
+    write(axes, text, (seconds, height), (points, 0), colour=colour, ha="left" if points > 0 else "right", va="center")
 
 
 def _heading(region: str, late: Sequence[float], missing: Sequence[str]) -> str:

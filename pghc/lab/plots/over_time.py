@@ -13,8 +13,9 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
 from pghc.errors import BadInput
-from pghc.lab.plots.base import MOST_LABELLED, Plot, bands, bare, check_count, colour_of, shade
-from pghc.lab.plots.colours import FAULT, GREY, INK, PLAIN, RED, STYLES
+from pghc.lab.plots.base import MOST_LABELLED, Plot, bands, bare, check_count, colour_of, shade, title
+from pghc.lab.plots.colours import FAULT, GREY, INK, PLAIN, RED
+from pghc.lab.plots.labels import ABOVE, TEXT, label, points
 
 #: From when to when something was broken, in seconds, and its name.
 Fault = tuple[float, float, str]
@@ -34,35 +35,6 @@ class _Outage(NamedTuple):
     end: float
 
 
-def _draw_steps(
-    plot: Plot, seconds: Sequence[float], values: Mapping[str, Sequence[float]], silent: Mapping[str, Sequence[bool]]
-) -> None:
-    """One stepped line per server. While a server did not answer, it has a bar at the bottom instead."""
-    [axes] = plot.axes
-    for number, (name, series) in enumerate(values.items()):
-        heard = [math.nan if mute else value for value, mute in zip(series, silent.get(name) or [False] * len(series),
-                 strict=True)]  # fmt: skip
-        axes.step(seconds, heard, where="post", color=PLAIN, linestyle=STYLES[number % 5], linewidth=1.8,
-                  label=name)  # fmt: skip
-        if any(silent.get(name, ())):  # the other lines would cover the gap in this one
-            bar = [0.015 * (number + 1) if mute else math.nan for mute in silent[name]]
-            axes.plot(
-                seconds,
-                bar,
-                color=PLAIN,
-                linewidth=6,
-                solid_capstyle="butt",
-                transform=axes.get_xaxis_transform(),
-                label=f"{name}: no answer",
-            )
-    if values:
-        plot.legend(loc="outside right center", fontsize=8, frameon=False)
-    axes.set_xlabel("seconds")
-    axes.set_ylim(bottom=0)
-    axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
-    bare(axes, left=True)
-
-
 def lag(
     seconds: Sequence[float],
     behind: Mapping[str, Sequence[float]],
@@ -71,16 +43,14 @@ def lag(
     heading: str = "",
     silent: Mapping[str, Sequence[bool]] | None = None,
 ) -> Plot:
-    """A figure of how far each server lagged. ``silent``: by server, at which moments it did not answer.
+    """A panel for each server, with how far it lagged. ``silent``: by server, at which moments it did not answer.
 
     Raises `BadInput` for more than 60 servers.
     """
     check_count(len(behind), MOST_SERVERS, "servers", "Give only some of them.")
-    plot = Plot(9, 3.6)
-    axes = plot.subplots()
-    shade(axes, faults)
-    _draw_steps(plot, seconds, behind, silent or {})
-    axes.set_ylabel(f"{unit} behind")
+    plot, _ = _draw_servers(seconds, behind, list(faults), silent or {}, f"{unit} behind")
+    for axes, (name, values) in zip(plot.axes, behind.items(), strict=False):
+        title(axes, f"{name}: at most {max(values, default=0):,.0f} {unit} behind")
     worst = max(((name, max(values, default=0.0)) for name, values in behind.items()), key=lambda each: each[1],
                 default=("", 0.0))  # fmt: skip
     if not heading:
@@ -105,29 +75,44 @@ def progress(
     ``silent``: by server, at which moments it did not answer.
     """
     faults = list(faults)
-    plot = Plot(9, 1.2 + 1.2 * max(len(has), 1))
-    panels = plot.subplots(max(len(has), 1), sharex=True, sharey=True, squeeze=False)[:, 0]
-    answers = {name: _answers(seconds, values, (silent or {}).get(name)) for name, values in has.items()}
-    outages = [outage for name in has for outage in _outages(name, answers[name], seconds)]
-    for axes, name in zip(panels, has, strict=False):
-        shade(axes, faults)
-        _draw_server(axes, name, answers[name], outages, colour_of(name, regions))
-    panels[-1].set_xlabel("seconds")
-    panels[-1].set_ylim(bottom=0)
-    plot.supylabel("number of the newest entry", fontsize=9)
+    plot, outages = _draw_servers(seconds, has, faults, silent or {}, "number of the newest entry", regions)
     last = {name: values[-1] for name, values in has.items() if values}
     words = ", ".join(f"{name} {value:,}" for name, value in last.items())
     alt = f"Newest entry on each server over {max(seconds, default=0):.1f} s, in the end: {words}"
     return plot.state(heading or _progress_heading(seconds, has, faults, outages), alt)
 
 
-def _answers(seconds: Sequence[float], values: Sequence[int], silent: Sequence[bool] | None) -> dict[float, int]:
-    """A server's newest entry at each time at which it answered."""
+def _draw_servers(
+    seconds: Sequence[float],
+    values: Mapping[str, Sequence[float]],
+    faults: Sequence[Fault],
+    silent: Mapping[str, Sequence[bool]],
+    quantity: str,
+    regions: Sequence[str] = (),
+) -> tuple[Plot, list[_Outage]]:
+    """A figure with a panel for each server, because in one panel equal values would hide each other."""
+    count = max(len(values), 1)
+    plot = Plot(9, 1.2 + (1.2 if count <= 10 else 0.9) * count)
+    panels = plot.subplots(count, sharex=True, sharey=True, squeeze=False)[:, 0]
+    answers = {name: _answers(seconds, series, silent.get(name)) for name, series in values.items()}
+    outages = [outage for name in values for outage in _outages(name, answers[name], seconds)]
+    for axes, name in zip(panels, values, strict=False):
+        shade(axes, faults, named=axes is panels[0])
+        _draw_server(axes, name, answers[name], outages, colour_of(name, regions))
+    top = max(panels[0].get_ylim()[1], 1)
+    panels[-1].set_ylim(-0.08 * top, 1.25 * top)  # keeps a line at zero off the axis, and leaves room for labels
+    panels[-1].set_xlabel("seconds")
+    plot.supylabel(quantity, fontsize=points(TEXT))
+    return plot, outages
+
+
+def _answers(seconds: Sequence[float], values: Sequence[float], silent: Sequence[bool] | None) -> dict[float, float]:
+    """A server's value at each time at which it answered."""
     samples = zip(seconds, values, silent or [False] * len(values), strict=True)
     return {second: value for second, value, is_silent in samples if not is_silent}
 
 
-def _outages(server: str, answers: Mapping[float, int], seconds: Sequence[float]) -> list[_Outage]:
+def _outages(server: str, answers: Mapping[float, float], seconds: Sequence[float]) -> list[_Outage]:
     """The long times in which the server was asked, and did not answer."""
     outages = []
     for has_answered, group in groupby(seconds, answers.__contains__):
@@ -137,20 +122,22 @@ def _outages(server: str, answers: Mapping[float, int], seconds: Sequence[float]
     return outages
 
 
-def _draw_server(axes: Axes, name: str, answers: Mapping[float, int], outages: Sequence[_Outage], colour: str) -> None:
+def _draw_server(
+    axes: Axes, name: str, answers: Mapping[float, float], outages: Sequence[_Outage], colour: str
+) -> None:
     """Draw a server's line, with a gap for each of its own outages. Dotted lines mark those of all servers."""
-    points: dict[float, float] = dict(answers)
+    line = dict(answers)
     frame = axes.get_xaxis_transform()
     if edges := sorted({second for outage in outages for second in (outage.begin, outage.end)}):
         axes.vlines(edges, 0, 1, color=GREY, linewidth=0.8, linestyle=":", transform=frame)
     if own := [(outage.begin, outage.end) for outage in outages if outage.server == name]:
-        points |= {begin: math.nan for begin, _ in own}
+        line |= {begin: math.nan for begin, _ in own}
         bands(axes, own, [FAULT])
     for begin, end in own[:MOST_LABELLED]:
-        axes.text((begin + end) / 2, 0.5, "no answer", ha="center", fontsize=9, transform=frame)
-    times = sorted(points)
-    axes.step(times, [points[second] for second in times], where="post", color=colour, linewidth=1.8)
-    axes.set_title(name, loc="left", fontsize=9, color=INK)
+        label(axes, "no answer", ((begin + end) / 2, 0.4), ABOVE, xycoords=frame)
+    times = sorted(line)
+    axes.step(times, [line[second] for second in times], where="post", color=colour, linewidth=1.8)
+    title(axes, name)
     axes.yaxis.set_major_locator(MaxNLocator(3, integer=True))
     bare(axes, left=True)
 
@@ -208,13 +195,13 @@ def times_given(sequences: Mapping[str, Sequence[int]], heading: str = "") -> Pl
         told = " and ".join(parts) if parts else f"each of {len(count)} numbers once"
         said.append(f"The run “{name}” {'gave ' if twice or not left_out else ''}{told}")
         words.append(f"{name}: {count.total()} answers, {len(twice)} numbers more than once, {left_out} left out")
-        axes.set_title(said[-1], x=0, ha="left", fontsize=10, color=RED if parts else INK)
+        title(axes, said[-1], RED if parts else INK)
         axes.set_ylim(0, max([3, *count.values()]) + 0.6)
         axes.set_yticks([1, *([max(count.values())] if twice else [])])
         bare(axes, left=True)
     every[-1].xaxis.set_major_locator(MaxNLocator(integer=True))
     every[-1].set_xlabel("number (red cross: given more than once; red stroke: left out)")
-    plot.supylabel("times given", fontsize=9)
+    plot.supylabel("times given", fontsize=points(TEXT))
     return plot.state(heading or ". ".join(said) or "Nothing was given", f"Dots by number. {'; '.join(words)}")
 
 

@@ -11,8 +11,9 @@ from matplotlib.colors import to_rgba
 from matplotlib.patches import FancyArrowPatch
 from matplotlib.path import Path
 
-from pghc.lab.plots.base import Plot, arrow, box, write
+from pghc.lab.plots.base import Plot, arrow, box
 from pghc.lab.plots.colours import COLOURS, GREY, INK
+from pghc.lab.plots.labels import write
 from pghc.topology import Region, Topology
 
 #: All lengths are about inches. These are the heights within a region's box.
@@ -39,7 +40,7 @@ def regions(topology: Topology, people: Mapping[str, str], *, zookeeper: bool) -
         where = f"used by {people[region.name]}" if region.name in people else region.city
         box(axes, (x, (TOP + bottom) / 2), SERVER_WIDTH + 0.3, TOP - bottom, to_rgba(colour, 0.1), colour)
         write(axes, region.name, (x, TOP), (0, -20), 12, colour, ha="center", fontweight="bold")
-        write(axes, fill(where, 22), (x, TOP), (0, -27), 9, ha="center", va="top")
+        write(axes, fill(where, 22), (x, TOP), (0, -27), ha="center", va="top")
         _draw_databases(axes, region, x, colour)
         if zookeeper:
             box(axes, (x, ZOOKEEPER), SERVER_WIDTH, SERVER_HEIGHT, "white", GREY)
@@ -52,7 +53,7 @@ def regions(topology: Topology, people: Mapping[str, str], *, zookeeper: bool) -
         if zookeeper:
             _draw_link(axes, left, right, ZOOKEEPER, bottom, label, GREY)
         words.append(f"{one} to {other} takes {there:,.0f} ms, and {back:,.0f} ms back")
-    axes.set_xlabel("An arrow shows where changes are sent. Each time is the delay in one direction.", fontsize=9)
+    axes.set_xlabel("An arrow shows where changes are sent. Each time is the delay in one direction.")
     heading = "Each primary sends its writes directly to the other regions"
     if zookeeper:
         heading = "Each region also has a ZooKeeper server, with links to the others"

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from matplotlib.axes import Axes
-from matplotlib.ticker import MaxNLocator
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
 
 from pghc.lab.broadcast_properties import Delivered, first_broken
 from pghc.lab.election import Observation
-from pghc.lab.plots.base import Plot, bare, colour_of, legend_below, write
-from pghc.lab.plots.colours import COLOURS, GREY, INK, MARKERS
-from pghc.lab.plots.elections import draw_fault, draw_leaders
+from pghc.lab.plots.base import Plot, bare, colour_of, legend_below, shade, title
+from pghc.lab.plots.colours import COLOURS, FAULT, INK
+from pghc.lab.plots.elections import draw_leaders
+from pghc.lab.plots.labels import cut_off, write
 
 #: White lines between more stripes would hide their colours.
 _MOST_SEPARATED = 200
@@ -20,17 +22,18 @@ _MOST_SEPARATED = 200
 def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: Delivered) -> Plot:
     """A figure of the leader, each region's count of deliveries over time, and their order, titled by the verdict."""
     regions = list(delivered)
-    plot = Plot(9, 5.6)
-    leaders, counts, sequences = plot.subplots(3, height_ratios=[1, 9, 3])
+    plot = Plot(9, 2.6 + 1.15 * len(regions))
+    leaders, counts, sequences = plot.subplots(3, height_ratios=[1, 3 * len(regions), len(regions)])
     end = max([seen.ended, *(each.seconds for each in seen.given)])
     leaders.sharex(counts)
     leaders.tick_params(labelbottom=False)
+    title(leaders, "How many messages each region has delivered, over time")
     draw_leaders(leaders, regions, seen.leaders, end)
-    draw_fault(counts, seen, fault)
-    _draw_counts(counts, regions, seen)
-    _draw_totals(counts, seen, len(sent), delivered, end)
+    shade(counts, [(seen.in_force, seen.ended, fault)], named=False)
+    _draw_counts(counts, seen, delivered, end)
     _draw_sequences(sequences, delivered)
-    legend_below(plot, ncols=len(regions) + 1)
+    last = Line2D([], [], color=INK, linestyle=":", label="a last delivery after the run")
+    legend_below(plot, handles=[Patch(color=FAULT, label=cut_off(fault, 70)), last], ncols=2)
 
     broken = first_broken(sent, sent, delivered, regions)
     heading = str(broken) if broken else f"All regions delivered all {len(sent)} messages once, in the same order"
@@ -39,40 +42,22 @@ def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: De
     return plot.state(heading, f"Fault: {fault}. Delivered: {totals}. Leader: {terms}")
 
 
-def _draw_counts(axes: Axes, regions: Sequence[str], seen: Observation) -> None:
-    for index, region in enumerate(regions):
-        given = [each for each in seen.given if each.region == region]
-        times = [each.seconds for each in given]
-        numbers = [each.number for each in given]
-        axes.step(times, numbers, where="post", color=COLOURS[index], marker=MARKERS[index], markersize=3, label=region)
-    axes.set_xlabel("seconds", fontsize=9)
-    axes.set_ylabel("delivered messages", fontsize=9)
-    axes.yaxis.set_major_locator(MaxNLocator(integer=True))
-    bare(axes, left=True)
-
-
-def _draw_totals(axes: Axes, seen: Observation, sent: int, delivered: Delivered, end: float) -> None:
-    """Continue each line to the region's final count, which was taken after the clients had stopped."""
-    final = 1.13 * end
-    axes.axhline(sent, color=GREY, linewidth=0.8, zorder=1)
-    write(axes, f"all {sent} messages", (end, sent), (5, 7))
+def _draw_counts(axes: Axes, seen: Observation, delivered: Delivered, end: float) -> None:
+    """A lane per region, with a line that rises to its final count. That was taken after the clients had stopped."""
+    final = 1.04 * end
+    most = max(1, *map(len, delivered.values()), *(each.number for each in seen.given))
     for index, (region, messages) in enumerate(delivered.items()):
-        given = [(each.seconds, each.number) for each in seen.given if each.region == region]
-        time, number = given[-1] if given else (0, 0)
-        beside = final + 0.02 * end * index  # or equal counts would hide each other
-        times, numbers = [time, beside, beside], [number, number, len(messages)]
-        axes.plot(times, numbers, ":", color=COLOURS[index], marker=MARKERS[index], markersize=6, markevery=[2])
-    write(
-        axes,
-        "large marks: after\none last deliver,\nwhen the clients\nhave stopped",
-        (end, 0),
-        (5, 4),
-        xycoords=("data", "axes fraction"),
-    )
-    axes.axvline(end, color=GREY, linewidth=0.8, zorder=1)
-    axes.set_xticks([tick for tick in axes.get_xticks() if 0 <= tick <= end])
-    axes.set_xlim(0, final + 0.02 * end * len(delivered))
-    axes.margins(y=0.12)
+        given = [each for each in seen.given if each.region == region]
+        times = [0, *(each.seconds for each in given), 1.02 * end, final]
+        numbers = [0, *(each.number for each in given), len(messages), len(messages)]
+        heights = [0.85 * number / most - index for number in numbers]
+        axes.step(times[:-2], heights[:-2], where="post", color=COLOURS[index], linewidth=1.8)
+        axes.step(times[-3:], heights[-3:], ":", where="post", color=COLOURS[index], linewidth=1.8)
+        axes.fill_between(times, -index, heights, step="post", color=COLOURS[index], alpha=0.2, linewidth=0)
+        write(axes, f"{len(messages):,}", (final, heights[-1]), (4, 0), colour=COLOURS[index], va="center")
+    axes.set_yticks([0.4 - index for index in range(len(delivered))], [f"in {region}" for region in delivered])
+    axes.set(xlim=(0, 1.09 * end), ylim=(0.92 - len(delivered), 1), xlabel="seconds")
+    bare(axes)
 
 
 def _draw_sequences(axes: Axes, delivered: Delivered) -> None:
@@ -91,5 +76,6 @@ def _draw_sequences(axes: Axes, delivered: Delivered) -> None:
     axes.set_yticks(range(len(regions)), [f"in {region}" for region in regions])
     axes.invert_yaxis()
     axes.margins(x=0)
-    axes.set_xlabel("the messages in the order of delivery, each in the colour of its sender", fontsize=9)
+    title(axes, "The order of delivery: a box is a message, in the colour of its sender's line above")
+    axes.set_xlabel("place in the order")
     bare(axes)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgba
 
-from pghc.lab.plots.base import Plot, Point, arrow, box, write
+from pghc.lab.plots.base import Plot, arrow, box
 from pghc.lab.plots.colours import COLOURS, GREY, INK
+from pghc.lab.plots.labels import FINE, Point, write
 from pghc.topology import Topology
 
 #: All lengths are about inches. These are the centres of the columns, and of the rows.
@@ -41,7 +42,7 @@ def request_path(topology: Topology, region: str) -> Plot:
         _draw_server(axes, (x, PRIMARY), "primary", edge)
         _draw_server(axes, (x, REPLICA), "replica", edge)
         arrow(axes, (x, PRIMARY - HEIGHT / 2), (x, REPLICA + HEIGHT / 2), INK, shrinkA=0, shrinkB=0, linewidth=1.4)
-    write(axes, "5  copy", (SERVERS, (PRIMARY + REPLICA) / 2), (5, 0), 9, va="center")
+    write(axes, "5  copy", (SERVERS, (PRIMARY + REPLICA) / 2), (5, 0), FINE, va="center")
 
     customer, api_left, api_right = CUSTOMER + 0.5, API - 0.5, API + 0.5
     left, right, others = SERVERS - WIDTH / 2, SERVERS + WIDTH / 2, OTHERS - WIDTH / 2
@@ -71,4 +72,4 @@ def _draw_server(axes: Axes, at: Point, name: str, edge: str, width: float = WID
 def _draw_step(axes: Axes, left: float, right: float, height: float, label: str, heads: str) -> None:
     """Draw a level arrow with a label above it. ``heads``: matplotlib's style of the arrow."""
     arrow(axes, (left, height), (right, height), INK, arrowstyle=heads, shrinkA=0, shrinkB=0, linewidth=1.4)
-    write(axes, label, ((left + right) / 2, height), (0, 5), 9, ha="center", va="bottom")
+    write(axes, label, ((left + right) / 2, height), (0, 5), FINE, ha="center", va="bottom")

@@ -8,11 +8,12 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 
 from pghc.errors import BadInput
-from pghc.lab.plots.base import HALO, Plot, bare, bridge, check_count, key, legend_below, write
+from pghc.lab.plots.base import Plot, bare, bridge, check_count, key, legend_below
 from pghc.lab.plots.colours import GREY, INK, PLAIN
+from pghc.lab.plots.labels import ABOVE, BELOW, BELOW_RIGHT, label
 from pghc.lab.plots.spacetime_diagrams import draw_lanes
 
-#: A column holds an event, or one request with its reply. With more columns, the labels would overlap.
+#: A column holds an event, a single message, or one request with its reply. More would leave no room for labels.
 MOST_COLUMNS = 16
 #: A phase needs no column of its own, so it has its own limit.
 _MOST_PHASES = 100
@@ -27,6 +28,13 @@ class _TracedRequest(NamedTuple):
     replies: dict[str, str]
 
 
+class _Message(NamedTuple):
+    sender: str
+    text: str
+    receiver: str
+    is_reply: bool
+
+
 class _LocalEvent(NamedTuple):
     process: str
     text: str
@@ -36,7 +44,7 @@ class _Phase(NamedTuple):
     name: str
 
 
-_Record = _TracedRequest | _LocalEvent | _Phase
+_Record = _TracedRequest | _Message | _LocalEvent | _Phase
 
 
 class MessageTrace:
@@ -51,6 +59,14 @@ class MessageTrace:
         ``replies``: by process, its reply. The figure shows True as "yes", and False or None as "no".
         """
         self._records.append(_TracedRequest(sender, text, {name: _as_text(reply) for name, reply in replies.items()}))
+
+    def send(self, sender: str, text: str, receiver: str) -> None:
+        """Record a request that is not answered at once. Record its answer later, with `reply`."""
+        self._records.append(_Message(sender, text, receiver, is_reply=False))
+
+    def reply(self, sender: str, text: str, receiver: str) -> None:
+        """Record the answer to an earlier `send`."""
+        self._records.append(_Message(sender, text, receiver, is_reply=True))
 
     def event(self, process: str, text: str) -> None:
         """Record a step within one process. ``text`` continues the name of the process, as in "decides"."""
@@ -78,7 +94,7 @@ class MessageTrace:
         names = dict.fromkeys([*processes, *(name for record in records for name in _processes(record))])
         heights = {name: -float(index) for index, name in enumerate(names)}
 
-        plot = Plot(max(9, 0.7 * columns), 1.9 + 0.7 * len(heights))
+        plot = Plot(max(9, 0.7 * columns), 1.9 + 0.75 * len(heights))
         axes = plot.subplots()
         draw_lanes(axes, heights)
         _draw_records(axes, records, heights)
@@ -86,7 +102,7 @@ class MessageTrace:
         axes.set_ylim(-len(heights) + 0.3, 0.9 if phases else 0.6)
         axes.set_xlim(-0.2, columns + 0.2)
         axes.set_xticks([])
-        axes.set_xlabel("time ⟶ (not to scale)", fontsize=9)
+        axes.set_xlabel("time runs to the right, not to scale")
         bare(axes)
         keys = [key("a request", colour=INK), key("its reply, labelled where it begins", colour=GREY)]
         if events := [_in_words(record) for record in records if isinstance(record, _LocalEvent)]:
@@ -123,6 +139,8 @@ def _that_fit(records: Sequence[_Record]) -> Sequence[_Record]:
 def _processes(record: _Record) -> list[str]:
     if isinstance(record, _Phase):
         return []
+    if isinstance(record, _Message):
+        return [record.sender, record.receiver]
     return [record.sender, *record.replies] if isinstance(record, _TracedRequest) else [record.process]
 
 
@@ -131,6 +149,8 @@ def _in_words(record: _Record) -> str:
         return f"“{record.name}” begins"
     if isinstance(record, _LocalEvent):
         return f"{record.process} {record.text}"
+    if isinstance(record, _Message):
+        return f"{record.sender} {'replies' if record.is_reply else 'sends'} “{record.text}” to {record.receiver}"
     replies = [f"{name} replies “{reply}”" for name, reply in record.replies.items()]
     return f"{record.sender} sends “{record.text}”, and {', '.join(replies) or 'no process replies'}"
 
@@ -142,15 +162,24 @@ def _draw_records(axes: Axes, records: Sequence[_Record], heights: Mapping[str, 
         if isinstance(record, _Phase):  # the next phase paints over the rest
             axes.axvspan(column, end, color=_PHASE_SHADES[phases % 2], zorder=0)
             frame = ("data", "axes fraction")
-            write(axes, record.name, (column, 1), (5, -5), 10, xycoords=frame, va="top", fontweight="bold")
+            label(axes, record.name, (column, 1), BELOW_RIGHT, xycoords=frame, fontweight="bold")
             phases += 1
         elif isinstance(record, _TracedRequest):
             _draw_request(axes, record, column, heights)
+        elif isinstance(record, _Message):
+            _draw_message(axes, record, column, heights)
         else:
             x, y = column + 0.5, heights[record.process]
             axes.plot(x, y, "o", color=PLAIN, markersize=8, zorder=4)
             _label(axes, record.text.replace(" ", "\n", 1), x, y, is_below=y == min(heights.values()), weight="bold")
         column += _columns(record)
+
+
+def _draw_message(axes: Axes, message: _Message, column: int, heights: Mapping[str, float]) -> None:
+    start, end = (column + 0.25, heights[message.sender]), (column + 0.75, heights[message.receiver])
+    colour = GREY if message.is_reply else INK
+    bridge(axes, start, end, colour, early=not message.is_reply, linewidth=1.3, shrinkA=0, shrinkB=0)
+    _label(axes, message.text, *start, is_below=end[1] > start[1])
 
 
 def _draw_request(axes: Axes, request: _TracedRequest, first_column: int, heights: Mapping[str, float]) -> None:
@@ -167,5 +196,4 @@ def _draw_request(axes: Axes, request: _TracedRequest, first_column: int, height
 
 
 def _label(axes: Axes, text: str, x: float, y: float, *, is_below: bool, weight: str = "normal") -> None:
-    offset, side = ((0, -6), "top") if is_below else ((0, 6), "bottom")
-    write(axes, text, (x, y), offset, 9, ha="center", va=side, fontweight=weight, zorder=5, path_effects=HALO)
+    label(axes, text, (x, y), BELOW if is_below else ABOVE, letters=14, fontweight=weight)

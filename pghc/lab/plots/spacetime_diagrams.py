@@ -11,10 +11,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from pghc.lab.plots.base import Plot, bare, bridge, key, legend_below, shade, tag, write
+from pghc.lab.plots.base import Plot, bare, bridge, key, legend_below, shade
 from pghc.lab.plots.colours import COLOURS, FAULT, GREY, HELD, RED
+from pghc.lab.plots.labels import ABOVE, ABOVE_RIGHT, BELOW, cut_off, label
 from pghc.lab.plots.spacetime_layout import (
     LOG_HEIGHT,
+    NAME_LETTERS,
     Diagram,
     Fate,
     Path,
@@ -62,42 +64,43 @@ LOG = "ZooKeeper's log"
 #: An arrow that bends early crosses the line in the middle after about this share of its time.
 _EARLY_SHARE = 0.17
 
+#: The beginning, the end and the name of a hold.
+Hold = tuple[float, float, str]
+
 #: The height of a row of holds. Two regions' lines are 1 apart.
-_HOLD_ROW = 0.32
+_HOLD_ROW = 0.42
 
 
-def replication(regions: Sequence[str], messages: Sequence[Message], holds: Iterable[tuple[float, float, str]]) -> Plot:
+def replication(regions: Sequence[str], messages: Sequence[Message], holds: Iterable[Hold]) -> Plot:
     """The diagram of writes that may arrive in any order, so that only a refusal or a skip is red.
 
-    ``holds``: the beginning, the end and the name of each, in the milliseconds of the messages.
+    ``holds`` are in the milliseconds of the messages.
     """
     check_drawable(len(messages))
     diagram = lay_out(regions, messages, {}, offending=[])
-    plot = _draw_diagram(diagram, len(messages), outcome_heading(messages), "the region applies it")
-    [axes] = plot.axes
+    spans = [(begin - diagram.begin_ms, end - diagram.begin_ms, name) for begin, end, name in holds]
+    return _draw_diagram(diagram, len(messages), outcome_heading(messages), "the region applies it", spans)
+
+
+def _draw_holds(axes: Axes, holds: Sequence[Hold]) -> None:
+    """Draw each hold as a bar above the regions' lines, with its name on top. Holds with the same name share a row."""
     left, right = axes.get_xlim()
-    spans = [(max(begin - diagram.begin_ms, left), end - diagram.begin_ms, name) for begin, end, name in holds]
-    _draw_holds(axes, [(begin, end, name) for begin, end, name in spans if begin < min(end, right)])
-    return plot
-
-
-def _draw_holds(axes: Axes, holds: Sequence[tuple[float, float, str]]) -> None:
-    """Draw each hold as a bar above the regions' lines. Holds with the same name share a row."""
+    holds = [(max(begin, left), end, name) for begin, end, name in holds if max(begin, left) < min(end, right)]
     names = list(dict.fromkeys(name for _begin, _end, name in holds))
     bottom, top = axes.get_ylim()
     for begin, end, name in holds:
         height = top + _HOLD_ROW * names.index(name)
-        axes.barh(height, end - begin, 0.8 * _HOLD_ROW, begin, color=FAULT)
-        write(axes, name, (begin, height), (4, 0), 9, va="center")
-    axes.set_ylim(bottom, top + _HOLD_ROW * max(len(names) - 0.5, 0))
+        axes.barh(height, end - begin, 0.3 * _HOLD_ROW, begin, color=FAULT, edgecolor=GREY, linewidth=0.5)
+        label(axes, name, (begin, height), ABOVE_RIGHT, letters=60)
+    axes.set_ylim(bottom, top + _HOLD_ROW * len(names))
 
 
-def _draw_diagram(diagram: Diagram, writes: int, heading: str, ends: str) -> Plot:
+def _draw_diagram(diagram: Diagram, writes: int, heading: str, ends: str, holds: Sequence[Hold] = ()) -> Plot:
     lanes = diagram.heights
     if diagram.has_log:
         lanes = {LOG: LOG_HEIGHT} | lanes
 
-    plot = Plot(9, 1.6 + 0.85 * len(lanes))
+    plot = Plot(9, 1.7 + 0.9 * len(lanes) + (0.4 if holds else 0))
     axes = plot.subplots()
     draw_lanes(axes, lanes)
     if diagram.cut is not None:
@@ -107,8 +110,9 @@ def _draw_diagram(diagram: Diagram, writes: int, heading: str, ends: str) -> Plo
         _draw_write(axes, each, marks)
     axes.set_yticks(list(lanes.values()), list(lanes))
     axes.set_ylim(-len(diagram.heights) + 0.35, max(lanes.values()) + 0.6)
-    axes.set_xlim(-0.04 * diagram.width, 1.1 * diagram.width)
-    axes.set_xlabel("time in milliseconds", fontsize=9)
+    axes.set_xlim(-0.16 * diagram.width, 1.1 * diagram.width)  # no arrow reaches the labels in these margins
+    _draw_holds(axes, holds)
+    axes.set_xlabel("time in milliseconds")
     bare(axes)
     _draw_legend(plot, diagram, ends)
     alt = f"Space-time diagram of {writes} writes, seen where {ends}: {diagram.description}"
@@ -128,11 +132,12 @@ def _draw_write(axes: Axes, placed: Write, marks: Mapping[float, Sequence[float]
     if logged_at is not None:
         axes.plot([logged_at.x, at.x], [logged_at.y, at.y], color=colour, linewidth=0.8, linestyle=":")
         axes.plot(logged_at.x, logged_at.y, "D", color=colour, markersize=4)
-    for path in placed.paths:
-        _draw_path(axes, path, placed, colour, early=_crosses_early(path, marks))
     axes.plot(at.x, at.y, "o", color=colour, markersize=8, zorder=4)
     if placed.tag is not None:
-        tag(axes, placed.tag.text, at.x, at.y, colour, below=placed.tag.is_below)
+        text = placed.tag.text.replace(" (", "\n(", 1)  # a row's values get a line of their own
+        label(axes, text, at, BELOW if placed.tag.is_below else ABOVE, colour=colour, letters=18)
+    for path in placed.paths:
+        _draw_path(axes, path, placed, colour, early=_crosses_early(path, marks))
 
 
 def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str, *, early: bool) -> None:
@@ -154,7 +159,7 @@ def _draw_path(axes: Axes, path: Path, placed: Write, region_colour: str, *, ear
     else:
         _draw_line(axes, path, colour, weight, ":")
     if path.tag is not None:
-        tag(axes, path.tag.text, end.x, end.y, colour, below=path.tag.is_below, left=path.tag.is_left)
+        label(axes, path.tag.text, end, BELOW if path.tag.is_below else ABOVE, colour=colour, letters=16)
 
 
 def _marks_by_height(diagram: Diagram) -> dict[float, list[float]]:
@@ -222,13 +227,12 @@ def held_back(messages: Sequence[Message]) -> dict[tuple[str, str], float]:
     return held
 
 
-def _draw_wait(axes: Axes, label: str, arrived: float, delivered: float, height: float, colour: str) -> None:
+def _draw_wait(axes: Axes, name: str, arrived: float, delivered: float, height: float, colour: str) -> None:
     """Draw a write's hold-back as a bar along a region's line, from its arrival to its delivery."""
     axes.plot([arrived, delivered], [height, height], color=HELD, linewidth=8, solid_capstyle="butt")
     axes.plot(arrived, height, "o", color="white", markeredgecolor=colour, markeredgewidth=1.5, markersize=8, zorder=4)
-    axes.plot(delivered, height, "|", color=colour, markersize=14, markeredgewidth=2, zorder=4)
-    text = f"{label} is held back for {delivered - arrived:,.0f} ms"
-    write(axes, text, ((arrived + delivered) / 2, height), (0, -9), 9, colour, ha="center", va="top")
+    text = f"{cut_off(name, NAME_LETTERS)} is held back for {delivered - arrived:,.0f} ms"
+    label(axes, text, ((arrived + delivered) / 2, height), BELOW, colour=colour, letters=32)
 
 
 def wait_key() -> Line2D:

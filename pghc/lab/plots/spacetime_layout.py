@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum, auto
 from itertools import combinations, product
 from typing import NamedTuple
 
 from pghc.errors import BadInput
 from pghc.lab.plots.base import Position
+from pghc.lab.plots.labels import cut_off
 from pghc.lab.writes import Message, behind_refused, inversions
 
 #: The log's line is above the first region's line, which has the height 0.
 LOG_HEIGHT = 1.0
 #: The text alternative describes at most this many writes.
 DESCRIBED_WRITES = 8
-#: A letter of a label takes about this share of the time axis.
-LETTER_WIDTH = 0.009
+#: Of more writes than this, only the wrong ones and evenly spaced others get a label.
+LABELLED_WRITES = 12
+#: A write's name is cut off after this many letters where other words follow it.
+NAME_LETTERS = 22
 #: Milliseconds by a write's label and a region.
 Times = Mapping[tuple[str, str], float]
 
@@ -30,11 +33,10 @@ class Span(NamedTuple):
 
 
 class Tag(NamedTuple):
-    """The label of a point."""
+    """The label of a point, with the side of the line that it prefers."""
 
     text: str
     is_below: bool
-    is_left: bool = False
 
 
 class Fate(Enum):
@@ -247,29 +249,9 @@ class _Placer:
         written = [message for message in self._messages if message.origin in message.seen]
         wrong = [message for message in written if message.label in self._wrong]
         others = [message for message in written if message.label not in self._wrong]
-        writes: list[Write] = []
-        tagged: list[Message] = []
-        for message in wrong + others:
-            tag = None
-            if message.label in self._wrong or not any(self._labels_overlap(message, other) for other in tagged):
-                tagged.append(message)
-                tag = self._tag(message, writes)
-            writes.append(self._write(message, tag))
-        return writes
-
-    def _tag(self, message: Message, placed: Sequence[Write]) -> Tag:
-        """A write's label. It changes to the other side of the line if a long label reaches its usual place."""
-        at = self._on_region(message.origin, message.seen[message.origin])
-        is_below = message.origin == self._lanes[-1]
-        for other in placed:
-            letters = len(other.tag.text) if other.tag and other.tag.is_below == is_below else 0
-            if other.at.y == at.y and 0 <= at.x - other.at.x < LETTER_WIDTH * letters * self.width:
-                return Tag(_name(message), not is_below)
-        return Tag(_name(message), is_below)
-
-    def _labels_overlap(self, one: Message, other: Message) -> bool:
-        distance = abs(one.seen[one.origin] - other.seen[other.origin])
-        return one.origin == other.origin and distance <= 0.1 * self.width
+        step = math.ceil(len(others) / LABELLED_WRITES) or 1
+        tags = {each.label: Tag(_name(each), each.origin == self._lanes[-1]) for each in wrong + others[::step]}
+        return [self._write(message, tags.get(message.label)) for message in wrong + others]
 
     def _write(self, message: Message, tag: Tag | None) -> Write:
         """The placed mark of one write, with its paths to the other regions."""
@@ -309,21 +291,16 @@ class _Placer:
         tag = self._arrival_tag(message, region, is_wrong=is_wrong)
         return Path(Fate.SEEN, start, end, is_wrong, tag, held_until)
 
-    def _precedes_any(self, message: Message, labels: Collection[str], region: str) -> bool:
-        """Whether one of these writes arrives later. The earlier label then goes to the left, to avoid an overlap."""
-        times = [each.seen[region] for each in self._messages if each.label in labels and region in each.seen]
-        return message.seen[region] < max(times)
-
     def _arrival_tag(self, message: Message, region: str, *, is_wrong: bool) -> Tag | None:
         """The label of an arrival that explains a wrong order, a fork or a hold-back. Other arrivals have none."""
-        text = f"{_name(message)} arrives"
+        text = f"{cut_off(_name(message), NAME_LETTERS)} arrives"
         if is_wrong:
-            return Tag(text, is_below=True, is_left=self._precedes_any(message, self._wrong, region))
+            return Tag(text, is_below=True)
         if message.label in self._rivals:
             comes_from_above = self.heights[region] < self.heights[message.origin]
-            return Tag(f"from {message.origin}", comes_from_above, self._precedes_any(message, self._rivals, region))
+            return Tag(f"from {message.origin}", comes_from_above)
         if region in self._holding_regions and (message.label, region) not in self._held:
-            return Tag(text, is_below=False)
+            return Tag(text, is_below=region == self._lanes[-1])
         return None
 
     def _on_region(self, region: str, moment: float) -> Position:

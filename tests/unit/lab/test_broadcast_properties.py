@@ -26,7 +26,9 @@ def test_the_title_of_the_figure_is_the_verdict(us, eu, heading):
 def test_each_line_of_the_figure_ends_at_the_final_count_of_its_region():
     seen = Observation([Given("us", 0.5, 1), Given("eu", 1.5, 2)], [(0.0, "eu")], began=1, in_force=1, ended=2)
     counts = replicated(seen, "a fault", list("abc"), {"us": list("abc"), "eu": list("ab")}).axes[1]
-    assert [list(line.get_ydata()) for line in counts.lines if line.get_linestyle() == ":"] == [[1, 1, 3], [2, 2, 2]]
+    us, eu = (line.get_ydata() for line in counts.lines if line.get_linestyle() == ":")
+    assert [us[0] / us[-1], (eu[-1] + 1) / us[-1]] == pytest.approx([1 / 3, 2 / 3])
+    assert [text.get_text() for text in counts.texts] == ["3", "2"]
 
 
 def test_a_region_may_lag_until_it_has_caught_up():

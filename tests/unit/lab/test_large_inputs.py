@@ -207,8 +207,8 @@ TOO_LARGE = {
     "9 by 92 inches": lambda: plots.happens_before([*map(str, range(100))], [], []),
     "9 by 77 inches": lambda: plots.fork_tree(Row(1, str(number), "") for number in range(100)),
     "9 by 116 inches": lambda: plots.times_given({str(number): [1] for number in range(100)}),
-    "9 by 121 inches": lambda: plots.progress([0], {str(number): [0] for number in range(100)}),
-    "70 by 73 inches": lambda: traced(receivers=100),
+    "9 by 91 inches": lambda: plots.progress([0], {str(number): [0] for number in range(100)}),
+    "70 by 78 inches": lambda: traced(receivers=100),
 }
 
 
@@ -221,7 +221,7 @@ def test_a_refusal_names_the_size_and_a_remedy(size):
 
 def test_an_endless_heading_label_or_text_alternative_is_cut_off():
     plot = plots.happens_before([US], [("a" * MANY, US), ("b", US)], [], heading="word " * MANY)
-    assert max(len(text.get_text()) for text in plot.axes[0].texts) == 200
+    assert max(len(text.get_text()) for text in plot.axes[0].texts) < 100
     assert (len(plot.heading), len(plot.alt)) == (400, 4000)
     assert plot.heading[-1] == plot.alt[-1] == "…"
 

@@ -8,7 +8,7 @@ from matplotlib.text import Text
 from pghc import MessageTrace
 from pghc.errors import BadInput
 from pghc.lab.plots import Message, Plot
-from pghc.lab.plots.colours import RED
+from pghc.lab.plots.colours import GREY, INK, RED
 from pghc.lab.plots.spacetime_diagrams import replication
 from pghc.lab.tracing import PastHold, _departure
 
@@ -87,7 +87,19 @@ def test_a_skipped_change_leaves_only_when_its_own_link_is_no_longer_held() -> N
 def test_an_arrow_leads_to_each_receiver_and_a_later_one_back() -> None:
     trace = MessageTrace()
     trace.request("leader", "propose", {"a": True, "b": False})
-    arrows = [text for text in trace.figure(["leader", "a", "b"], "A run").axes[0].texts if text.arrowprops]
+    arrows = [text for text in trace.figure(["leader", "a", "b"], "A run").axes[0].texts if not text.get_text()]
     assert [(each.xyann[1], each.xy[1]) for each in arrows] == [(0, -1), (-1, 0), (0, -2), (-2, 0)]
     times = [x for each in arrows for x, _ in (each.xyann, each.xy)]
     assert times == sorted(times)
+
+
+def test_a_request_that_waits_is_drawn_when_it_was_sent_and_its_reply_when_that_was_sent() -> None:
+    trace = MessageTrace()
+    trace.send("Bob", "lock", "ZooKeeper")
+    trace.event("ZooKeeper", "expires")
+    trace.reply("ZooKeeper", "granted", "Bob")
+    plot = trace.figure([], "A run")
+    assert labels(plot) == {"lock": (0.25, 0), "expires": (1.5, -1), "granted": (2.25, -1)}
+    arrows = [text for text in plot.axes[0].texts if not text.get_text()]
+    assert [(each.xy[1], each.arrowprops["color"]) for each in arrows] == [(-1, INK), (0, GREY)]
+    assert plot.alt.endswith("Bob sends “lock” to ZooKeeper; ZooKeeper expires; ZooKeeper replies “granted” to Bob")

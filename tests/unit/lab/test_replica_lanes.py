@@ -49,9 +49,3 @@ def test_a_write_from_before_the_trace_of_a_replica_is_not_drawn_as_missing():
     writes = [Message("early", US, {US: 0}), write("late", US, {US: 10, REPLICA: 20})]
     with pytest.raises(BadInput, match="not traced as a replica when “early” was written"):
         lay_out(REGIONS, writes, {})
-
-
-@pytest.mark.parametrize(("first", "is_below"), [("post", False), ("us-east's insert (My cat) in post", True)])
-def test_a_label_changes_sides_if_a_long_one_reaches_its_place(first, is_below):
-    diagram = lay_out(REGIONS, [Message(first, US, {US: 0, EU: 100}), Message("next", US, {US: 20})], {})
-    assert diagram.writes[1].tag.is_below == is_below

@@ -196,7 +196,8 @@ def test_of_long_reads_only_the_values_that_matter_are_told_and_drawn():
     plot = kept.plot()
     red = {text.get_text() for text in plot.axes[0].texts if text.get_color() == RED}
     others = {text.get_text() for text in plot.axes[0].texts} - red
-    assert (red, others) == ({"reads x but not y", "reads y but not x", "stale"}, {"adds x", "adds y"})
+    note = "stale, not sequentially\nconsistent"
+    assert (red, others) == ({"reads x but not y", "reads y but not x", note}, {"adds x", "adds y"})
     assert plot.heading == "The history is not sequentially consistent: long fork"
 
 
