@@ -55,6 +55,20 @@ def in_kernel(notebook: Path, directory: Path, backend: Backend) -> Iterator[Tes
     unfork(backend)
 
 
+@contextmanager
+def played(name: str, client: TestbookNotebookClient) -> Iterator[Lesson]:
+    """The lesson, run to its end. After its tests, this also fails if a label of one of its figures has collided."""
+    cells = list(client.cells)
+    client.inject(f"import runpy; _drawn = runpy.run_path({str(ROOT / 'tests/helpers/collisions.py')!r})", pop=True)
+    client.inject("_collisions = _drawn['watch']()", pop=True)
+    client.code_cells_executed = 0
+    client.execute()
+    found = client.value("_collisions")
+    assert len(found) >= json.dumps(cells).count('<img src=\\"data:image/png')
+    yield Lesson(name, client)
+    assert not any(found), f"labels collide in the figures of {name}: {found}"
+
+
 def _text_of(cell: Any) -> str:
     texts = []
     for is_printed, outputs in groupby(cell.outputs, lambda output: output.output_type == "stream"):

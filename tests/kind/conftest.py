@@ -10,7 +10,7 @@ import pytest
 from pghc.cluster.kubernetes.kind import Kind, needs_up
 from pghc.errors import PghcError
 from pghc.lab.runs.chains import begin_chain
-from tests.helpers.lessons_run import Lesson, in_kernel, path_of
+from tests.helpers.lessons_run import Lesson, in_kernel, path_of, played
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -37,9 +37,9 @@ def shown(request: pytest.FixtureRequest, running_kind: Kind, tmp_path_factory) 
     """The lesson that the module's LESSON names, run to its end."""
     name = request.module.LESSON
     try:
-        with in_kernel(path_of(name), tmp_path_factory.mktemp(name), running_kind) as client:
-            client.execute()
-            yield Lesson(name, client)
+        workplace = tmp_path_factory.mktemp(name)
+        with in_kernel(path_of(name), workplace, running_kind) as client, played(name, client) as lesson:
+            yield lesson
     finally:
         if needs_up(running_kind):  # a kernel that was killed has left a node cordoned, or a rollout
             running_kind.up()

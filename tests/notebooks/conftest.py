@@ -9,7 +9,7 @@ import pytest
 from testbook.client import TestbookNotebookClient
 
 from pghc.cluster.interface import Backend
-from tests.helpers.lessons_run import Lesson, in_kernel, path_of
+from tests.helpers.lessons_run import Lesson, in_kernel, path_of, played
 
 #: For a lesson and the first test of it.
 LESSON_SECONDS = 900
@@ -37,10 +37,10 @@ def kernel(request, lessons_cluster, tmp_path_factory) -> Iterator[TestbookNoteb
 
 
 @pytest.fixture(scope="module")
-def lesson(request: pytest.FixtureRequest, kernel: TestbookNotebookClient) -> Lesson:
+def lesson(request: pytest.FixtureRequest, kernel: TestbookNotebookClient) -> Iterator[Lesson]:
     """The lesson that the module's LESSON names, run to its end on a healthy cluster."""
-    kernel.execute()
-    return Lesson(request.module.LESSON, kernel)
+    with played(request.module.LESSON, kernel) as result:
+        yield result
 
 
 @pytest.fixture(scope="module")
