@@ -69,7 +69,7 @@ def test_an_invariant_that_demands_too_much_is_told_that_the_server_is_correct_a
     result = check(raft(f" and {TERMS}", ""))
     assert result.text.startswith("Your invariant is false: Server is correct")
     commits = re.findall(r"^    [ABC]: \w+, term \d, commit (\d), log ", result.text, re.MULTILINE)
-    last_panel = [axes for axes in result.picture.axes if axes.get_title("left")][-1]
+    last_panel = [axes for axes in result.picture.axes if axes.get_title()][-1]
     drawn = [text.get_text() for text in last_panel.texts if text.get_text().startswith("commit")]
     assert len(commits) == 3
     assert drawn == [f"commit = {commit}" for commit in commits]

@@ -8,12 +8,13 @@ from pghc import checks
 from pghc.course.checking import endless_loops
 from pghc.course.raft.state import copy_attributes
 from tests.helpers import raft_mistakes as mistakes
+from tests.helpers.collisions import collisions
 
 ALL = mistakes.CLASSIC | mistakes.UNSEEN | mistakes.QUORUMS | mistakes.SNAPSHOTS
 
 
 def titles(result):
-    return [" ".join(axes.get_title("left").split()) for axes in result.picture.axes if axes.get_title("left")]
+    return [" ".join(axes.get_title().split()) for axes in result.picture.axes if axes.get_title()]
 
 
 def test_a_row_has_all_that_its_call_got_changed_saved_sent_and_printed(raft):
@@ -77,6 +78,7 @@ def test_the_state_of_a_server_is_copied_from_slots_and_inner_objects():
 )
 def test_one_panel_marks_the_damage_and_the_figure_fits_two_screens(raft, mistake, server, damage):
     result = checks.raft_simulation(raft(*ALL[mistake])[server], sizes=[3 if server == "Server" else 5])
+    assert collisions(result.picture) == []
     [marked] = [title for title in titles(result) if "The damage" in title or "notices the failure here" in title]
     assert re.search(damage, marked)
     assert result.picture.get_figheight() <= 16
