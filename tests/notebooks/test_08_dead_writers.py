@@ -51,7 +51,8 @@ def test_filling_at_the_owners_primary_refuses_the_slow_writer(lesson: Lesson) -
 def test_the_paused_holder_overwrites_its_successor_whose_token_is_larger(lesson: Lesson) -> None:
     assert "Bob still holds the lock: True" in lesson.shows("wakes")
     assert "It was: by Alice" in lesson.shows("wakes")
-    assert re.findall("Postgres replies “(.*?)”", lesson.shows("wakes")) == ["by Bob", "by Alice"]
+    assert re.findall("the notice is “(.*?)”", lesson.shows("wakes")) == ["by Bob", "by Alice"]
+    assert "Bob sends “lock” to ZooKeeper; ZooKeeper ends Alice's lease; ZooKeeper replies" in lesson.shows("wakes")
     assert lesson.value("tokens['Alice'] < tokens['Bob']") is True
 
 

@@ -31,7 +31,7 @@ def test_of_two_equal_rows_the_one_that_came_first_is_drawn_as_applied(cluster):
             db[EU].execute("insert into seat values (1)")
             db.settle()
         heading = lab.plot.replication(db, "seat").heading
-    assert heading == f"{EU} and {AP} refused {US}'s insert (1), and {US} refused {EU}'s insert (1)"
+    assert heading == f"{EU} and {AP} refused {US}'s insert (1), and {US} refused {EU}'s insert of the same row"
 
 
 def test_deletes_are_told_apart_by_their_keys_even_if_the_rows_differ(cluster):
