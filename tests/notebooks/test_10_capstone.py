@@ -5,9 +5,12 @@ import re
 import pytest
 
 from pghc.course.checks.lesson_10_capstone import SKIP_COPIES
-from tests.helpers.lessons_run import Lesson
+from tests.helpers.lessons_run import NOTEBOOKS, Lesson
 
 LESSON = "10-capstone"
+
+#: The folds with the solutions of the four steps
+STEPS = re.findall(r"<summary>Step \d.*?</details>", (NOTEBOOKS / "solutions/answers.md").read_text(), re.DOTALL)
 
 #: Without a transaction: each writer records the request of an entry before it inserts the row
 HELPING = """
@@ -83,18 +86,6 @@ def append(connection, zk, node_id, request_id):
     return int(number)
 """
 
-#: A typical result of step 1: the log has each entry's region, but no request id
-FIRST_STEP = """
-def append(connection, zk, node_id, request_id):
-    number = int(zk.create("/log/e-", node_id.encode(), sequence=True, makepath=True)[-10:]) + 1
-    last, previous = last_entry(connection)
-    for missing in range(last + 1, number + 1):
-        owner = zk.get(f"/log/e-{missing - 1:010}")[0].decode()
-        previous = link(missing, owner, previous)
-        connection.execute("insert into chain values (%s, %s, %s)", [missing, owner, previous])
-    return number
-"""
-
 #: Asks the table for the last hash before each insert. It spares stage 1, whose replication would expose that by chance
 TABLE_STANDS_STILL = """
 carrying_the_hash = catch_up
@@ -163,10 +154,25 @@ def test_a_refused_transaction_creates_nothing_and_raises_nothing(lesson: Lesson
     assert "Booked: ['seat-1', 'seat-2']" in lesson.shows("transaction")
 
 
-def test_a_writer_without_request_ids_passes_the_first_step_but_not_the_second(lesson: Lesson) -> None:
-    lesson.run(FIRST_STEP)
+def code_up_to(step: int) -> str:
+    """A step's solution, after the earlier ones whose helpers it keeps."""
+    return "\n".join(re.findall(r"```python\n(.*?)```", "".join(STEPS[:step]), re.DOTALL))
+
+
+def test_the_check_of_the_first_step_stops_before_the_retries(lesson: Lesson) -> None:
+    lesson.run(code_up_to(1))
     assert re.match("GREEN.*up to 2.*later stages were not tried", lesson.rerun("stage-2"))
-    assert lesson.rerun("stage-3").startswith("RED: Stage 3, retries. One request has two numbers")
+
+
+@pytest.mark.parametrize("step", [1, 2, 3])
+def test_the_solution_of_a_step_passes_its_stages_and_fails_the_next_as_its_text_says(
+    lesson: Lesson, step: int
+) -> None:
+    [(passed, failed, complaint)] = re.findall(r'passes stages 1 \w+ (\d)\. Stage (\d) [^"]*"(.*?)"', STEPS[step - 1])
+    assert (int(passed), int(failed)) == (step + 1, step + 2)
+    said = lesson.answer("append", code_up_to(step))
+    assert said.startswith(f"RED: Stage {failed},"), said
+    assert complaint in said
 
 
 def test_a_stage_that_does_not_exist_is_refused(lesson: Lesson) -> None:
