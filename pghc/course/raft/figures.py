@@ -129,7 +129,7 @@ def _draw_legend(plot: Plot, moments: Sequence[Moment]) -> None:
     if any(server.dropped for moment in moments for server in moment.servers):
         marks.append(Patch(color=_SNAPSHOT, label="replaced by a snapshot"))
     if any(moment.lost for moment in moments):
-        meaning = "a committed entry is missing here"
+        meaning = "a committed entry should be here"
         marks.append(Patch(facecolor="white", edgecolor=RED, linewidth=2.2, linestyle="--", label=meaning))
     if any(moment.message for moment in moments):
         marks.append(key("a vote or a message"))
@@ -280,10 +280,12 @@ def _draw_span(axes: Axes, span: _RoleSpan, height: float, width: float, *, is_l
 def _draw_election_message(
     axes: Axes, kind: str, start: tuple[float, float], end: tuple[float, float], *, is_question: bool
 ) -> None:
-    """Draw an arrow with its kind. A question has its label on the left, so that it does not cover the reply's."""
+    """Draw an arrow with its kind. A reply has its label where it begins, away from the new leader's messages."""
     bridge(axes, start, end, INK, linewidth=1.6, shrinkA=2, shrinkB=2)
-    middle = ((start[0] + end[0]) / 2, (start[1] + end[1]) / 2)
-    label(axes, f"“{kind}”", middle, (-1 if is_question else 1, 0))
+    if is_question:
+        label(axes, f"“{kind}”", ((start[0] + end[0]) / 2, (start[1] + end[1]) / 2), (-1, 0))
+    else:
+        label(axes, f"“{kind}”", start, BELOW if end[1] > start[1] else ABOVE)
 
 
 def _heading(spans: Sequence[_RoleSpan]) -> str:

@@ -95,7 +95,7 @@ def _broken_promises(kept: Promises) -> dict[Operation, list[str]]:
     if kept.strongest not in MODELS:
         for name in GUARANTEES:
             if name in kept.broken:
-                broken.setdefault(kept.broken[name].operations[-1], []).append(f"breaks {name}")
+                broken.setdefault(kept.broken[name].operations[-1], []).append(f"breaks “{name}”")
     why = kept.why_no_more
     if why and not broken.keys() & set(why.operations):
         reads = [each for each in why.operations if each.op == "read"]
@@ -158,4 +158,4 @@ def _draw_bar(axes: Axes, bar: _Bar) -> None:
     middle = ((bar.start + bar.end) / 2, height)
     label(axes, bar.label, middle, ABOVE, colour=ink, fontweight=weight)
     if bar.fault:
-        label(axes, bar.fault, middle, BELOW, colour=RED, fontstyle="italic", letters=32)
+        label(axes, bar.fault, middle, BELOW, colour=RED, fontstyle="italic", letters=34)

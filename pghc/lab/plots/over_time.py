@@ -50,7 +50,8 @@ def lag(
     check_count(len(behind), MOST_SERVERS, "servers", "Give only some of them.")
     plot, _ = _draw_servers(seconds, behind, list(faults), silent or {}, f"{unit} behind")
     for axes, (name, values) in zip(plot.axes, behind.items(), strict=False):
-        title(axes, f"{name}: at most {max(values, default=0):,.0f} {unit} behind")
+        most = max(values, default=0)
+        title(axes, f"{name}: up to {most:,.0f} {unit} behind" if most > 0 else f"{name}: no lag was seen")
     worst = max(((name, max(values, default=0.0)) for name, values in behind.items()), key=lambda each: each[1],
                 default=("", 0.0))  # fmt: skip
     if not heading:

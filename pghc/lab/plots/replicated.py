@@ -32,7 +32,7 @@ def replicated(seen: Observation, fault: str, sent: Sequence[str], delivered: De
     shade(counts, [(seen.in_force, seen.ended, fault)], named=False)
     _draw_counts(counts, seen, delivered, end)
     _draw_sequences(sequences, delivered)
-    last = Line2D([], [], color=INK, linestyle=":", label="a last delivery after the run")
+    last = Line2D([], [], color=INK, linestyle=":", label="it catches up after the run")
     legend_below(plot, handles=[Patch(color=FAULT, label=cut_off(fault, 70)), last], ncols=2)
 
     broken = first_broken(sent, sent, delivered, regions)
