@@ -349,7 +349,7 @@ export function journeyOf(seen, entry) {
 
 /** An entry whose way shows the most: a wrong one if there is any, else a recent one that had to wait. */
 export function tellingEntry(seen, time, verdict) {
-  const chain = seen.chain(time).entries.length || !seen.hello.saved ? seen.chain(time) : seen.chains.at(-1);
+  const chain = seen.chainToFollow(time);
   const begun = chain.entries.filter((entry) => entry.begun <= time);
   const recent = begun.length > 10 ? begun.slice(-CANDIDATES) : chain.entries.slice(0, CANDIDATES);
   const firstWrong = verdict.valid === false && verdict.number ? chain.numbered(verdict.number) : [];

@@ -2,7 +2,10 @@
 
 import EVENTS from "./events.json" with { type: "json" };
 
-const KEEP_MS = 330_000;
+/** A recording without a `format` is complete only for this long, and for this many events, before its end. */
+const OLD_FORMAT = { ms: 300_000, events: 60_000 };
+/** A replay begins this long before its first entry. */
+const OPENING_MS = 800;
 /** The kinds of event at which the player's arrows stop, besides rows. */
 const MOMENTS = ["up", "link", "run", "verdict"];
 
@@ -106,10 +109,16 @@ export class Seen {
     this.pairs = this.regions.flatMap((one, i) => this.regions.slice(i + 1).map((other) => [one, other]));
     this.servers = hello.servers.map(([name, region, role]) => ({ name, region, role }));
     this.byName = new Map(this.servers.map((server) => [server.name, server]));
+    this.#begin(null);
+  }
+
+  /** Forget all events. The server bounds their number: from time to time it sends a summary and the newer ones. */
+  #begin(summarised) {
+    this.summarised = summarised;
     this.states = new Map(); // "kind subject" to its events, sorted by time
     this.chains = [new Chain(-Infinity, -1)];
     this.moments = [];
-    this.first = Infinity;
+    this.first = summarised ?? Infinity; // the earliest time that can be shown
     this.last = -Infinity;
   }
 
@@ -117,14 +126,39 @@ export class Seen {
     for (const short of events) {
       const event = decode(short);
       this.#take(event, this.chains.at(-1));
-      if (event.kind !== "row") this.first = Math.min(this.first, event.time);
+      // Rows and log positions may be older than the observer
+      if (this.summarised === null && !["row", "num"].includes(event.kind))
+        this.first = Math.min(this.first, event.time);
       this.last = Math.max(this.last, event.time);
     }
-    if (this.first < this.last - KEEP_MS - 20_000) this.#forget(this.last - KEEP_MS);
+    if (this.hello.saved && events.length) this.first = this.#opening(events);
+  }
+
+  /** Where the replay of these events begins: shortly before the first run, but not before the state is known. */
+  #opening(events) {
+    const { plain, format } = this.hello;
+    let { first } = this;
+    if (!plain && !format)
+      first = Math.max(first, this.last - OLD_FORMAT.ms, events.at(-OLD_FORMAT.events)?.t ?? first);
+    const run = this.until("run", Infinity).find(({ state }) => state === "done" || state === "failed");
+    const entries = this.chains.flatMap((chain) => chain.entries);
+    const begun = entries.reduce((time, entry) => Math.min(time, entry.begun), run?.time ?? Infinity);
+    if (begun === Infinity) return first;
+    if (begun >= first || plain) return Math.max(first, begun - OPENING_MS);
+    // The chain is older than the recording, so a region's entries are unknown until its primary is first reported
+    const reported = this.regions.map((region) => {
+      const primary = this.primary(region, first);
+      const down = this.until(`up ${primary}`, Infinity).find(({ state }) => state !== "running");
+      return Math.min(this.until(`at ${primary}`, Infinity)[0]?.time ?? Infinity, down?.time ?? Infinity);
+    });
+    return Math.max(first, ...reported.filter(Number.isFinite));
   }
 
   #take(event, chain) {
     switch (event.kind) {
+      case "summary":
+        this.#begin(event.time);
+        break;
       case "chain":
         if (event.position > chain.position) this.chains.push(new Chain(event.time, event.position));
         break;
@@ -188,17 +222,6 @@ export class Seen {
     if (this.moments[at - 1] !== time) this.moments.splice(at, 0, time);
   }
 
-  #forget(before) {
-    this.first = before;
-    this.moments.splice(0, above(this.moments, before, Number));
-    for (const list of this.states.values()) list.splice(0, Math.max(above(list, before) - 1, 0));
-    while (this.chains.length > 1 && this.chains[1].time < before) this.chains.shift();
-    for (const chain of this.chains) {
-      chain.entries = chain.entries.filter((entry) => Math.max(...entry.times) > before);
-      chain.assigned = new Map([...chain.assigned].filter(([, time]) => time > before));
-    }
-  }
-
   /** The latest event of "kind subject" at this time. */
   at(name, time) {
     const list = this.states.get(name);
@@ -213,6 +236,13 @@ export class Seen {
 
   chain(time) {
     return this.chains[Math.max(above(this.chains, time) - 1, 0)];
+  }
+
+  /** The chain from which an append can be followed. While a replay's chain is empty, it is the next with entries. */
+  chainToFollow(time) {
+    const chain = this.chain(time);
+    const later = this.hello.saved ? this.chains.slice(this.chains.indexOf(chain)) : [];
+    return later.find(({ entries }) => entries.length) ?? chain;
   }
 
   serversOf(region) {

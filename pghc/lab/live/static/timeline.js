@@ -5,7 +5,12 @@ import { above } from "./seen.js";
 
 /** The live view runs this far behind the clock, so that the arrival of most entries is known when they leave. */
 const BEHIND_MS = 700;
+/** Of a pause between two events, the player shows only the beginning and the end. */
+const PAUSE_MS = { beginning: 5000, end: 1000 };
 const SPEEDS = { "real time": 1, "¼ speed": 0.25, "1/20 speed": 0.05 };
+
+/** How much of the periods lies before this time. */
+const lengthUntil = (periods, time) => periods.reduce((sum, [from, to]) => sum + clamp(time, from, to) - from, 0);
 
 export class Player {
   constructor(view, extras) {
@@ -19,7 +24,7 @@ export class Player {
       min: 0,
       max: 1000,
       value: 1000,
-      "aria-label": "Time: go back over the last minutes",
+      "aria-label": "Time: go back to an earlier moment",
       oninput: () => this.#slide(),
     });
     this.when = h("output", { class: "when", "data-part": "when", "aria-live": "off" });
@@ -60,12 +65,33 @@ export class Player {
     const { replay, seen } = this.view;
     this.clockOffset = now - performance.now();
     if (this.time !== null || seen.first === Infinity) return;
-    if (replay) {
-      const opening = seen.chains.at(-1).entries.reduce((time, entry) => Math.min(time, entry.begun), seen.last);
-      seen.first = Math.max(seen.first, opening - 800);
-      this.paused = reducedMotion;
-    }
+    if (replay) this.paused = reducedMotion;
     this.time = replay ? seen.first : this.end;
+  }
+
+  /** The periods that the slider covers, as [from, to]. Without the pauses, a short run in a long lecture has room. */
+  #periods() {
+    const { end } = this;
+    const { first, moments } = this.view.seen;
+    const periods = [];
+    let from = first;
+    let previous = first;
+    for (const moment of [...moments.slice(above(moments, first, Number), above(moments, end, Number)), end]) {
+      if (moment - previous > PAUSE_MS.beginning + PAUSE_MS.end) {
+        periods.push([from, previous + PAUSE_MS.beginning]);
+        from = moment - PAUSE_MS.end;
+      }
+      previous = moment;
+    }
+    return [...periods, [from, end]];
+  }
+
+  /** This time or, if it is in the middle of a pause, the end of the pause. */
+  #skipPause(time) {
+    const { first, moments } = this.view.seen;
+    const next = above(moments, time, Number);
+    if (time <= Math.max(moments[next - 1] ?? first, first) + PAUSE_MS.beginning) return time;
+    return Math.max(time, (moments[next] ?? this.end) - PAUSE_MS.end);
   }
 
   advance(passed) {
@@ -73,7 +99,7 @@ export class Player {
     const speed = Number(this.speed.value);
     if (speed !== 1) this.live = false;
     if (this.live) this.time = this.end;
-    else if (!this.paused) this.time = Math.min(this.time + passed * speed, this.end);
+    else if (!this.paused) this.time = Math.min(this.#skipPause(this.time + passed * speed), this.end);
     if (this.view.replay && this.time >= this.end) this.paused = true;
     this.time = Math.max(this.time, this.view.seen.first);
   }
@@ -108,21 +134,27 @@ export class Player {
   step(way) {
     if (this.time === null) return;
     this.view.follow.close({ resume: false });
-    const { moments } = this.view.seen;
+    const { first, moments } = this.view.seen;
     const index = way > 0 ? above(moments, this.time + 0.001, Number) : above(moments, this.time - 0.001, Number) - 1;
-    this.hold(moments[index] ?? this.time);
+    this.hold(Math.max(moments[index] ?? this.time, first));
   }
 
   #slide() {
     if (this.time === null) return;
     this.view.follow.close({ resume: false });
-    const { first } = this.view.seen;
-    this.hold(first + (this.slider.value / 1000) * (this.end - first));
+    const periods = this.#periods();
+    let left = (this.slider.value / 1000) * lengthUntil(periods, Infinity);
+    for (const [from, to] of periods) {
+      this.hold(Math.min(from + left, to));
+      left -= to - from;
+      if (left <= 0) break;
+    }
   }
 
   draw() {
     const { replay, ended, seen } = this.view;
-    const share = clamp((this.time - seen.first) / (this.end - seen.first || 1), 0, 1);
+    const periods = this.#periods();
+    const share = lengthUntil(periods, this.time) / (lengthUntil(periods, Infinity) || 1);
     this.slider.value = Math.round(1000 * share);
     setText(this.play, this.paused ? "▶" : "❙❙");
     setAttribute(this.play, "aria-label", this.paused ? "play" : "pause");
