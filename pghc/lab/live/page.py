@@ -117,14 +117,14 @@ def create(show: Show, token: str, ending: Callable[[], bool] = lambda: False) -
 
     @app.get("/save")
     async def keep() -> Response:
-        def write() -> bytes:
+        def write() -> Response:
             with tempfile.TemporaryDirectory(prefix="pghc-live-") as place:
                 path = Path(place) / "seen.jsonl.gz"
-                show.save(path)
-                return path.read_bytes()
+                warning = show.save(path)
+                return Response(path.read_bytes(), media_type="application/gzip", headers={"PGHC-Warning": warning})
 
         try:
-            return Response(await run_in_threadpool(write), media_type="application/gzip")
+            return await run_in_threadpool(write)
         except PghcError as error:
             return JSONResponse({"error": str(error)}, 409)
 

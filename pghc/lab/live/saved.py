@@ -8,64 +8,130 @@ from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+import psycopg
+from msgspec import Struct, convert
 from msgspec.json import decode, encode
 
+from pghc.app.direct_connections import open_postgres
 from pghc.app.histories import history, json_files
 from pghc.app.histories.checker import check_history
-from pghc.app.histories.history import Final, Read, Recorder
+from pghc.app.histories.history import Final, Recorder
 from pghc.app.histories.json_files import MOST_LEVELS, open_file, too_deep
 from pghc.app.histories.merge import ordered
-from pghc.app.postgres.reader import Primary
+from pghc.app.postgres.reader import Reader
 from pghc.cluster.interface import Backend
 from pghc.cluster.topology_files import load
 from pghc.core.chain import Row
-from pghc.errors import BadInput
+from pghc.errors import BadInput, PghcError, Unavailable
+from pghc.host.concurrency import in_parallel_to_end
 from pghc.host.input_files import is_deeper
 from pghc.host.output_files import check_writable, replacing
+from pghc.host.wording import listed
 from pghc.lab.live.control import coasts, hello
-from pghc.lab.live.events import Event, Stream, make
+from pghc.lab.live.events import Event, Stream, field, make
+from pghc.topology import View
 
 KEY = b'"live":'
 
 #: Milliseconds between two marks of a region. A view is not drawn more often.
 APART = 100
+#: Seconds that a save waits for each answer of a primary.
+PATIENCE = 5
+#: A recording without this number holds five minutes at most, and does not say where its events become complete.
+FORMAT = 2
 
 
-def save(backend: Backend, stream: Stream, run: Path | None, path: Path) -> None:
+def save(backend: Backend, stream: Stream, run: Path | None, path: Path) -> str:
     """Write ``stream`` to ``path``, together with the history of ``run`` or, without a run, the present chains.
 
-    Raises `BadInput` if ``path`` holds anything but an unchanged history that PGHC has written there.
+    Returns a warning if the file lacks the chain of a region, and otherwise an empty string. Raises `BadInput` if
+    ``path`` holds anything but an unchanged history that PGHC has written there.
     """
     check_writable(path, "history")
-    if run is None:
-        with tempfile.TemporaryDirectory(prefix="pghc-live-") as place:
-            with Recorder(chains := Path(place) / "chains.jsonl") as recorder:
-                _record(backend, recorder)
-            *kept, last = (line for _, line in json_files.lines(chains))
-    else:
-        *kept, last = (line for _, line in json_files.lines(run))
     _, events = stream.since(0)
-    view = {"hello": hello(backend) | {"sayings": {}}, "saved": time.strftime("%Y-%m-%d %H:%M:%S")}
+    with tempfile.TemporaryDirectory(prefix="pghc-live-") as place:
+        if run is None or not run.exists() or _broke_after_run(events):  # later runs delete old histories
+            with Recorder(run := Path(place) / "chains.jsonl") as recorder:
+                _record(backend, recorder)
+        lines = [line for _, line in json_files.lines(run)]
+    view = {"hello": hello(backend) | {"sayings": {}, "format": FORMAT}, "saved": time.strftime("%Y-%m-%d %H:%M:%S")}
     live = b'{"view":' + encode(view) + b',"events":[' + events + b"]}"
     with replacing(path, "history") as new, open_file(new) as out:
-        out.writelines(line if line.endswith(b"\n") else line + b"\n" for line in kept)
-        out.write(last.rstrip()[:-1] + b"," + KEY + live + b"}\n")
+        out.writelines(line if line.endswith(b"\n") else line + b"\n" for line in lines[:-1])
+        out.write(lines[-1].rstrip()[:-1] + b"," + KEY + live + b"}\n")
+    return _warning(lines)
+
+
+def _broke_after_run(events: bytes) -> bool:
+    """Whether the last run was valid, but the chain no longer is. The run's history would hide that."""
+    found = decode(b"[" + events + b"]")
+    runs = [field(each, "valid") for each in found if each["k"] == "run" and field(each, "state") == "done"]
+    verdicts = [field(each, "valid") for each in found if each["k"] == "verdict"]
+    return bool(runs) and runs[-1] is not False and verdicts[-1:] == [False]
+
+
+def _warning(lines: Iterable[bytes]) -> str:
+    """Two sentences about the regions whose final is missing or incomplete, if there are any."""
+    events = (history.parse(line) for line in lines if b'"final"' in line)
+    ends = {event.region: event for event in events if event.type == "final"}
+    unread = sorted(region for region, event in ends.items() if event.error or event.value.more)
+    if not unread:
+        return ""
+    return (
+        f"The file is saved, but the chain of {listed(unread)} could not be read. "
+        "It can be played, and `pghc check` says Unknown unless it finds an anomaly in the rest."
+    )
+
+
+class _Probe(NamedTuple):
+    """A primary's first answer: the log position at which its chain began, and its greatest entry."""
+
+    view: View
+    chain: int
+    greatest: int
 
 
 def _record(backend: Backend, recorder: Recorder) -> None:
-    """Record the chain of each region as the result of a read."""
-    for name in backend.topology.names:
-        with Primary(backend.view(name), timeout=60) as reader:
-            recorder.invoke(f"live/{name}", name, "read", None, reader.node)
-            with reader.snapshot() as now:
-                rows = list(now.chain())
-                seen = Read(0, rows[-1].zk_id if rows else 0, tuple(rows[-1:]))
-                recorder.ok(f"live/{name}", name, "read", None, reader.node, seen)
-                recorder.final(name, reader.node, rows, caught_up=False)
+    """Record the chain of each region, or why it could not be read.
+
+    Clients may be writing, and the regions are not read at the same instant. So only entries up to a number that
+    existed before are recorded. A later one could lack its predecessor in all snapshots, which would look like a loss.
+    """
+
+    def probe(region: str) -> _Probe | None:
+        node = f"{region}-primary"
+        try:
+            view = backend.view(region)
+            node = view.primary()
+            # Unlike a reader's pool, this does not retry a server that refuses
+            with open_postgres(view.conninfo(node), seconds=PATIENCE, connect_timeout=PATIENCE) as connection:
+                query = "select chain, (select coalesce(max(zk_id), 0) from public.chain) from pghc.cursor"
+                found = connection.execute(query).fetchone()
+            if found:
+                return _Probe(view, *found)
+            recorder.unreadable(region, node, "it has no chain yet", alone=False)
+        except (PghcError, psycopg.Error) as error:
+            recorder.unreadable(region, node, error, alone=False)
+        return None
+
+    def read(view: View) -> None:
+        node = view.primary()
+        try:
+            with Reader(view, node, timeout=PATIENCE) as reader, reader.snapshot() as now:
+                if now.cursor().chain != chain:  # entries of two chains would look like a fork
+                    raise Unavailable(f"{node} has another chain, because a new one is beginning")
+                rows = (row for row in now.chain() if row.zk_id <= greatest)
+                recorder.final(view.region, node, rows, caught_up=False, alone=False)
+        except (PghcError, psycopg.Error) as error:
+            recorder.unreadable(view.region, node, error, alone=False)
+
+    probes = [each for each in in_parallel_to_end(probe, backend.topology.names) if each]
+    chain, greatest = max(((each.chain, each.greatest) for each in probes), default=(0, 0))
+    in_parallel_to_end(read, [each.view for each in probes])
 
 
 def load_saved(path: Path) -> tuple[dict[str, Any], Stream]:
@@ -74,8 +140,15 @@ def load_saved(path: Path) -> tuple[dict[str, Any], Stream]:
         return _load(readable)
 
 
+class _KindAndTime(Struct):
+    """The keys that each event must have."""
+
+    k: str
+    t: float
+
+
 def _load(path: Path) -> tuple[dict[str, Any], Stream]:
-    stream, view = Stream(span=float("inf"), most=1_000_000), None
+    stream, view = Stream(most=1_000_000), None
     for number, line in json_files.lines(path):
         if KEY in line:
             try:
@@ -83,6 +156,7 @@ def _load(path: Path) -> tuple[dict[str, Any], Stream]:
                 if is_deeper(found, MOST_LEVELS):
                     raise too_deep(f"{path}, line {number}")
                 view = {**found["view"]["hello"], "saved": found["view"]["saved"]}
+                convert(found["events"], list[_KindAndTime])  # only to check them
                 stream.put(*found["events"])
             except (KeyError, TypeError, ValueError, RecursionError) as error:
                 raise BadInput(f"{path}, line {number}: the events of the live page are damaged: {error!r}") from error
@@ -90,9 +164,11 @@ def _load(path: Path) -> tuple[dict[str, Any], Stream]:
     if view is None:
         view = {**_plain_view(path), "saved": path.name}
         stream.put(*_plain_events(path))
-    first = verdict.anomalies[0].zk_id if verdict.anomalies else None
-    view |= {"can": [], "verdict": {"v": verdict.valid, "x": str(verdict), "n": first}}
-    return view, stream
+    # A recording ends with the page's own verdict, which may rest on more than the file's history does
+    if view.get("plain") or verdict.valid is False:
+        first = verdict.anomalies[0].zk_id if verdict.anomalies else None
+        view["verdict"] = {"v": verdict.valid, "x": str(verdict), "n": first}
+    return view | {"can": []}, stream
 
 
 def _plain_view(path: Path) -> dict[str, Any]:

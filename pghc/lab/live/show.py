@@ -38,11 +38,11 @@ class Show:
             raise BadInput("an order must be a JSON object")
         self.control.do(order)
 
-    def save(self, path: Path) -> None:
-        """Write the events of the last minutes as a history. Raises `BadInput`, `Unavailable`."""
+    def save(self, path: Path) -> str:
+        """Write the events as a history. Returns a warning if a region could not be read. Raises `BadInput`."""
         if self.backend is None or self.control is None:
             raise BadInput("this is a replay, and its file exists already")
-        save(self.backend, self.stream, self.control.history, path)
+        return save(self.backend, self.stream, self.control.history, path)
 
 
 def watch(backend: Backend) -> Show:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+import warnings
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -43,8 +44,12 @@ class Watch(anywidget.AnyWidget):
         return "The live view of the cluster. It appears here while the notebook runs."
 
     def save(self, path: str | Path) -> Path:
-        """Write a history of the last minutes. ``pghc check`` checks it, and ``pghc watch --replay`` plays it."""
-        self._show.save(Path(path))
+        """Write what the view has seen as a history. ``pghc check`` checks it, and ``pghc watch --replay`` plays it.
+
+        Warns if the chain of a region could not be read.
+        """
+        if warning := self._show.save(Path(path)):
+            warnings.warn(warning, stacklevel=2)
         return Path(path)
 
     def close(self) -> None:

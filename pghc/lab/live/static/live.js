@@ -9,8 +9,9 @@
 //
 // pghc/lab/live/bundle.py joins the modules when the page is served. There is no build step.
 
-import { h } from "./dom.js";
+import { h, setText } from "./dom.js";
 import { Screen } from "./screen.js";
+import { sentenceStart } from "./words.js";
 
 const POLL_MS = 150;
 const HIDDEN_POLL_MS = 1000;
@@ -20,20 +21,37 @@ const LATE_MS = 3000;
 const ATTEMPTS = 3;
 /** A widget tells its kernel this often that it is still open. See pghc/lab/live/widget.py. */
 const STAY_MS = 5000;
+const NO_TOKEN =
+  "This address lacks the secret token, or has an old one. " +
+  "Open the whole address that `pghc watch` has printed, with the part after the #.";
 
 /** The answer of `pghc watch`. Throws an error with its sentence if it refuses, and a TypeError if it is silent. */
 async function request(path, options = {}) {
   const answer = await fetch(path, { headers: { authorization: `Bearer ${location.hash.slice(1)}` }, ...options });
+  if (answer.status === 401) throw new Error(NO_TOKEN);
   if (!answer.ok) throw new Error((await answer.json()).error);
   return answer;
 }
 
 const sentenceOf = (error) => (error instanceof TypeError ? "`pghc watch` does not answer." : error.message);
 
+/** Download a recording. Returns the server's warning, or an empty string. */
 async function download() {
-  const href = URL.createObjectURL(await (await request("save")).blob());
+  const answer = await request("save");
+  const href = URL.createObjectURL(await answer.blob());
   h("a", { href, download: `pghc-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.jsonl.gz` }).click();
   setTimeout(() => URL.revokeObjectURL(href), 10_000);
+  return answer.headers.get("PGHC-Warning") ?? "";
+}
+
+/** Answer a click on the button "save". A further click does nothing until the file is there. */
+async function saveFrom(pressed, header) {
+  if (pressed.ariaDisabled === "true") return;
+  pressed.ariaDisabled = "true";
+  setText(pressed, "saving …");
+  header.problem(await download().catch((error) => `Could not save. ${sentenceStart(sentenceOf(error))}`));
+  pressed.ariaDisabled = "false";
+  setText(pressed, "save");
 }
 
 /** Ask for news until the server has ended. */
@@ -66,7 +84,7 @@ async function page(root) {
   const hello = await (await request("hello")).json();
   const complain = (error) => screen.shown.header.refusal(sentenceOf(error));
   const send = (order) => request("do", { method: "POST", body: JSON.stringify(order) }).catch(complain);
-  const screen = new Screen(root, hello, send, () => download().catch(complain));
+  const screen = new Screen(root, hello, send, ({ currentTarget }) => saveFrom(currentTarget, screen.own.header));
   globalThis.pghc = screen.own;
   takeKeys(screen);
   await poll(screen.own);
@@ -112,4 +130,7 @@ function render({ model, el }) {
 export default { render };
 
 const pageRoot = document.getElementById("pghc-live");
-if (pageRoot) page(pageRoot).catch((error) => pageRoot.replaceChildren(sentenceOf(error)));
+if (pageRoot) {
+  addEventListener("hashchange", () => location.reload()); // a browser loads nothing if only the token changes
+  page(pageRoot).catch((error) => pageRoot.replaceChildren(h("p", { role: "alert" }, sentenceOf(error))));
+}

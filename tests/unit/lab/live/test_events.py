@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import json
 import tempfile
 from collections.abc import Callable
@@ -17,12 +18,13 @@ from pghc.app.histories.checker import check_history
 from pghc.app.histories.history import Recorder, read_history
 from pghc.cluster.embedded.backend import Embedded
 from pghc.core.chain import Row, extend
-from pghc.errors import BadInput, NotRunning
-from pghc.lab.live.events import Event, Stream
+from pghc.errors import BadInput
+from pghc.lab.live.events import Event, Stream, make
 from pghc.lab.live.evidence import Evidence
 from pghc.lab.live.observer import taken_at
 from pghc.lab.live.saved import load_saved, save
 from pghc.lab.runs import results
+from tests.helpers.lecturing import Lecture, events_in
 
 REGIONS = ("us-east", "eu-west", "ap-south")
 CHAIN = list(extend(None, ["us-east-primary", "eu-west-primary"] * 40))
@@ -54,16 +56,50 @@ def test_who_comes_late_learns_how_every_link_stands_however_long_ago_it_changed
     for t, link in enumerate(changes):
         now[str(link)] = t
         stream.put({"k": "link", "t": t, "a": str(link), "b": "", "ms": t, "s": "open"})
-    seen = {}
-    for event in json.loads(b"[" + stream.since(0)[1] + b"]"):
-        seen[event["a"]] = event["ms"]
-    assert seen == now
+    assert {event["a"]: event["ms"] for event in events_in(stream) if event["k"] == "link"} == now
 
 
-def test_what_is_older_than_the_span_is_forgotten() -> None:
-    stream = Stream(span=10)
-    stream.put(*({"k": "num", "t": t, "p": t} for t in range(100)))
-    assert len(json.loads(b"[" + stream.since(0)[1] + b"]")) <= 11
+def test_no_event_is_dropped_for_its_age() -> None:
+    stream = Stream()
+    stream.put(*({"k": "num", "t": 3_600_000 * hour, "p": hour} for hour in range(100)))
+    assert len(events_in(stream)) == 100
+
+
+def test_a_client_gets_each_summary_once_and_then_only_new_events() -> None:
+    stream = Stream(most=10)
+    held, number = [], 0
+    for t in range(100):
+        stream.put({"k": "num", "t": t, "p": t})
+        number, text = stream.since(number)
+        news = json.loads(b"[" + text + b"]")
+        held = news if news[0]["k"] == "summary" else held + news
+        assert held == events_in(stream)
+        assert len(held) <= 11
+        assert stream.since(number) == (number, b"")
+
+
+def test_a_summary_does_not_grow_and_keeps_the_first_wrong_entry_until_the_next_chain(tmp_path: Path) -> None:
+    def rows_of_entry_5(seconds: int, wrong: int) -> int:
+        lecture.long_run(seconds, 20, wrong)
+        lecture.talk(100, 10)
+        events = events_in(lecture.stream)
+        assert len(events) < 8_000 < lecture.stream.last / 4
+        return sum(event["k"] == "row" and event["n"] == 5 for event in events)
+
+    lecture = Lecture(Stream(most=1_000), tmp_path)
+    assert rows_of_entry_5(200, wrong=5) == len(REGIONS)
+    assert rows_of_entry_5(20, wrong=0) == 0
+
+
+def test_a_summary_keeps_an_unfinished_order_and_one_copy_of_a_row_that_is_reported_again() -> None:
+    stream = Stream(most=10)
+    stream.put(make("doing", 0, id=0, name="rebuild"))
+    for t in range(1, 200):
+        stream.put(make("doing", t, id=t), make("did", t, id=t), make("row", 0, region="a", number=1))
+    events = events_in(stream)
+    begun, ended = ({event["i"] for event in events if event["k"] == kind} for kind in ("doing", "did"))
+    assert begun == ended | {0}
+    assert len(events) < 40
 
 
 # What follows
@@ -239,11 +275,39 @@ def test_saving_replaces_an_earlier_save_but_no_other_file(tmp_path: Path) -> No
 
 
 def test_a_save_that_fails_leaves_the_older_file_whole(tmp_path: Path) -> None:
-    save(Embedded(tmp_path / "none"), Stream(), history(tmp_path / "run.jsonl"), older := tmp_path / "older.jsonl")
+    save(Embedded(tmp_path / "none"), Stream(), run := history(tmp_path / "run.jsonl"), older := tmp_path / "old.jsonl")
     before = older.read_bytes()
-    with pytest.raises(NotRunning):
-        save(Embedded(tmp_path / "none"), Stream(), None, older)
+    run.write_bytes(gzip.compress(run.read_bytes())[:-20])
+    with pytest.raises(BadInput):
+        save(Embedded(tmp_path / "none"), Stream(), run, older)
     assert older.read_bytes() == before
+
+
+def test_a_save_without_a_cluster_or_the_history_of_its_run_keeps_the_events_and_names_all_regions(
+    tmp_path: Path,
+) -> None:
+    (stream := Stream()).put(make("chain", position=1))
+    warning = save(Embedded(tmp_path / "none"), stream, tmp_path / "deleted.jsonl", path := tmp_path / "h.jsonl")
+    assert "ap-south, eu-west and us-east could not be read" in warning
+    assert check_history(read_history(path)).valid is None
+    view, played = load_saved(path)
+    assert "verdict" not in view
+    assert events_in(played) == events_in(stream)
+
+
+def test_a_save_names_a_region_that_its_run_could_not_read(tmp_path: Path) -> None:
+    backend, run = Embedded(tmp_path / "none"), history(tmp_path / "run.jsonl")
+    assert save(backend, Stream(), run, tmp_path / "h.jsonl") == ""
+    with Recorder(run) as recorder:
+        recorder.final("us-east", "us-east-primary", CHAIN)
+        recorder.unreadable("eu-west", "eu-west-primary", "no answer")
+    assert "the chain of eu-west could not" in save(backend, Stream(), run, tmp_path / "h.jsonl")
+
+
+def test_a_save_does_not_take_the_history_of_a_valid_run_if_the_chain_was_broken_afterwards(tmp_path: Path) -> None:
+    (stream := Stream()).put(make("run", state="done", valid=True), make("verdict", valid=False, number=5))
+    save(Embedded(tmp_path / "none"), stream, history(tmp_path / "run.jsonl"), path := tmp_path / "h.jsonl")
+    assert check_history(read_history(path)).valid is None
 
 
 def test_old_histories_of_runs_are_deleted_but_no_file_that_the_user_put_beside_them(
