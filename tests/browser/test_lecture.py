@@ -186,7 +186,7 @@ def test_the_replay_of_a_long_run_shows_only_states_that_existed(
     tab: Page, shown: Show, lecture: Lecture, tmp_path: Path, per_second: int
 ) -> None:
     lecture.long_run(360, per_second)
-    lecture.history = None  # the run has not ended, and no region can be read
+    lecture.history.write_bytes(b"\n".join(recorded("causal-none")[0]))  # so that the save needs no servers
     shown.save(path := tmp_path / "long.jsonl.gz")
     played = play(tab, path, tmp_path)
     shows_only_states_that_existed(played, lecture)
