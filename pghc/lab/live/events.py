@@ -159,7 +159,7 @@ def _latest_orders(begun: _Numbered, ended: _Numbered) -> _Numbered:
 
 
 def _states_at(moments: Sequence[float], events: _Numbered) -> Iterator[tuple[int, Event]]:
-    """Of events of one kind, those that are in force at one of the ascending ``moments``."""
+    """The events that are in force at any of the ascending ``moments``. All ``events`` have the same kind."""
     periods: defaultdict[tuple[Any, ...], _Numbered] = defaultdict(list)
     for at, event in events:
         periods[bisect_left(moments, event["t"]), *(_get(event, name) for name in _SUBJECT)].append((at, event))
