@@ -61,7 +61,7 @@ export class Lanes {
     const room = Math.max(Math.floor((width - NAMES_PX + 8) / CELL_PX), 3);
     const columns = verdict.starting && !followed ? [] : this.#columns(chain, time, centre, room, wrong !== null);
     this.which.hidden = wrong === null || Boolean(followed);
-    this.followButton.disabled = !(replay ? seen.chains.at(-1) : chain).entries.length;
+    this.followButton.disabled = !(followed?.chain ?? seen.chainToFollow(time)).entries.length;
     setText(this.which, this.newest ? "show the first wrong one" : "show the newest");
     let title =
       centre === null ? "The newest entries of each region" : `Around entry ${digits(centre)}, the first wrong one`;
@@ -77,11 +77,10 @@ export class Lanes {
         html`${shapeOf(seen, region, [6, 21 + row * ROW_PX], 4.5)}
           <text class="lane" x="15" y="${25 + row * ROW_PX}" color="${colourOf(seen, region)}">${region}</text>`,
     );
+    const none = replay && verdict.greatest ? "not recorded" : "no entries yet"; // older versions dropped old rows
     const empty = columns.length
       ? ""
-      : seen.regions.map(
-          (_, row) => html`<text class="empty" x="${NAMES_PX}" y="${25 + row * ROW_PX}">no entries yet</text>`,
-        );
+      : seen.regions.map((_, row) => html`<text class="empty" x="${NAMES_PX}" y="${25 + row * ROW_PX}">${none}</text>`);
     fill(
       this.lanes,
       html`<svg width="${width}" height="${seen.regions.length * ROW_PX + 4}">${names}${boxes}${empty}</svg>`,

@@ -89,7 +89,7 @@ function linksAt(seen, time) {
 
 /** The orders that have begun and not ended, each with its latest step. */
 export function ordersAt(seen, time) {
-  const open = new Map(seen.until("doing", time, seen.first - 1).map((event) => [event.id, event]));
+  const open = new Map(seen.until("doing", time).map((event) => [event.id, event]));
   for (const { id } of seen.until("did", time)) open.delete(id);
   return [...open.values()].filter(({ name }) => name !== "run");
 }
