@@ -43,9 +43,6 @@ from pghc.topology import View
 
 USERS = "/pghc/users"
 
-#: Seconds to wait for a quorum after a run. Its faults may have ended ZooKeeper's leader; a busy machine elects slowly.
-ELECTION = 60.0
-
 
 class Holder(NamedTuple):
     """The process that holds a lease, as the lease's node in ZooKeeper describes it.
@@ -93,13 +90,14 @@ class Lease(Closing):
     ``what`` describes the use in the errors of other processes. With ``fresh`` the lease is exclusive, to begin a
     chain; otherwise writers with the same ``ordering`` share it. Raises `Unavailable`, or `InUse` with the holder's
     name. If that holder's process has ended, it first waits for the session to expire. ``alone``: no other process has
-    used the chain since the lease was taken, as of the last `check`.
+    used the chain since the lease was taken, as of the last `check`. ``is_in_doubt``: `try_check` has found no quorum.
     """
 
     def __init__(self, view: View, what: str, ordering: str = "", *, fresh: bool, timeout: float = 10.0) -> None:
         self._me = Holder(what, ordering, os.getpid(), _user(), socket.gethostname(), time.time())
         self._timeout = timeout
         self.alone = True
+        self.is_in_doubt = False
         self._changed = threading.Event()  # set by the watch on the list of leases
         self.lost = threading.Event()  # set when the session expires
         self._region = view.region
@@ -139,9 +137,10 @@ class Lease(Closing):
         """
         if timeout is None:
             timeout = self._timeout
+        deadline = time.monotonic() + timeout
         for _ in polls(timeout, 0.1):  # while kazoo reconnects
             with suppress(*LOST):
-                self._ask("sync", USERS)
+                self.client.sync_async(USERS).get(timeout=min(remaining(deadline), self._timeout))
                 if not self._ask("exists", self._path):
                     self._take_again()
                 stat = self._ask("exists", USERS)
@@ -149,6 +148,14 @@ class Lease(Closing):
                     self.alone = False
                 return
         raise self._unavailable("check the lease of the chain")
+
+    def try_check(self, timeout: float) -> None:
+        """As `check`, but without a quorum it sets ``is_in_doubt``. After that it does nothing."""
+        if not self.is_in_doubt:
+            try:
+                self.check(timeout)
+            except Unavailable:
+                self.is_in_doubt = True
 
     def _join(self, fresh: bool) -> tuple[str, int, int]:
         """Take the lease. Returns the node's path, the generation, and the parent's version after it."""

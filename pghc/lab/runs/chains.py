@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -12,8 +12,9 @@ from typing import NamedTuple
 
 from psycopg import ProgrammingError
 
+from pghc.app.fold import Cursor
 from pghc.app.histories.history import Read, Recorder
-from pghc.app.lease import ELECTION, Lease
+from pghc.app.lease import Lease
 from pghc.app.postgres.reader import Primary
 from pghc.app.postgres.store import Store
 from pghc.app.writers.batching import AHEAD_ENTRIES
@@ -31,14 +32,16 @@ from pghc.topology import View
 
 #: Seconds for which regions must remain equal.
 EQUAL_SECONDS = 0.3
+#: Seconds to wait for a primary's answer: at least, and at most.
+LEAST_ANSWER_SECONDS, ANSWER_SECONDS = 2.0, 5.0
 
 
-def begin_chain(views: Sequence[View], ordering: str | None = None) -> None:
+def begin_chain(views: Sequence[View], ordering: str | None = None) -> int:
     """Begin an empty chain in all regions, for writers with this ``ordering`` (None: its first writer decides).
 
     An entry of the log marks its beginning, so each append belongs either to the old chain or to the new one. Later
     appends to the old chain are refused, or indefinite. Errors after this log entry are `Indefinite`. Changes
-    that a user has made by hand to the lab's tables and their replication are undone.
+    that a user has made by hand to the lab's tables and their replication are undone. Returns the entry's position.
     """
     central = next((view for view in views if view.region == view.topology.central), views[0])  # nearest to a quorum
     _look_at_all(views, 20)  # wait for lost primaries before taking the lock, because their replacement needs it
@@ -51,7 +54,7 @@ def begin_chain(views: Sequence[View], ordering: str | None = None) -> None:
         now, positions = zip(*_look_at_all(views, 5), strict=True)  # a primary may have been replaced
         changed = drift.find(now)
         drift_repair.check(now, changed)
-        pool.submit(_begin, now, ordering, max(positions), sequencer, changed).result()
+        return pool.submit(_begin, now, ordering, max(positions), sequencer, changed).result()
 
 
 def _begin(
@@ -60,7 +63,7 @@ def _begin(
     after: int,
     sequencer: Log,
     changed: Sequence[drift.Changes] = (),
-) -> None:
+) -> int:
     """Begin a chain in the log, then in every region. Raises `Indefinite` if the work may be half done."""
     try:
         position = sequencer.begin_chain(after)
@@ -83,6 +86,7 @@ def _begin(
             else "Run `pghc up` to begin it there, then try again",
             node=error.node,
         ) from error
+    return position
 
 
 def _look_at_all(views: Sequence[View], timeout: float) -> list[tuple[View, int]]:
@@ -158,7 +162,8 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
     seconds. The wait ends after ``limit`` seconds without progress. ``by_log``: regions apply the log, so their cursors
     show their lag. Otherwise only the state of replication does.
     """
-    regions = [_WatchedPrimary(view) for view in views]
+    timeout = min(max(limit, LEAST_ANSWER_SECONDS), ANSWER_SECONDS)
+    regions = [_WatchedPrimary(view, timeout) for view in views]
     try:
         since = time.monotonic()
         deadline = since + limit
@@ -226,9 +231,9 @@ def _is_unchanged(view: View, state: State) -> bool:
 class _WatchedPrimary:
     """The state of one region's primary, or None while it does not answer."""
 
-    def __init__(self, view: View) -> None:
+    def __init__(self, view: View, timeout: float = ANSWER_SECONDS) -> None:
         self.name = view.region
-        self.reader = Primary(view)
+        self.reader = Primary(view, timeout=timeout)
         self.state: State | None = None
         self.end: str | None = None
 
@@ -291,6 +296,11 @@ ENDS = 4
 STALL = 20.0
 
 
+def lacks_entries_of(log: Log, cursor: Cursor) -> bool:
+    """Whether the log has entries whose rows a writer will still insert in the region of this cursor."""
+    return cursor.position < log.tip() and log.ordering(cursor.chain) == Causal.ordering
+
+
 def complete_log(view: View) -> None:
     """Insert the rows of entries that earlier writers left in the log. Else they would appear during the next run.
 
@@ -298,7 +308,7 @@ def complete_log(view: View) -> None:
     """
     with Log(view) as log, Store(view) as store:
         cursor, tip = store.cursor(), log.tip()
-        if cursor.position >= tip or log.ordering(cursor.chain) != Causal.ordering:
+        if not lacks_entries_of(log, cursor):
             return
         with Causal(view) as writer:
             settled, deadline = cursor.position, time.monotonic() + STALL
@@ -326,43 +336,73 @@ def record_inheritance(recorder: Recorder, views: Sequence[View]) -> None:
 
 
 def record_end(
-    views: Sequence[View], path: Path, lease: Lease, settle: Callable[[Sequence[View]], Settled]
+    views: Sequence[View], path: Path, lease: Lease, settle: Callable[[Sequence[View]], Settled], patience: float
 ) -> tuple[Settled, dict[str, str]]:
     """Wait until the regions have settled, and record each region's whole chain. Repeat this if a chain has changed.
 
     An append whose client gave up may still arrive, or one of another program. If the chains keep changing, every
     region is marked as still receiving entries. Returns the state of the regions, and which are behind and why.
+    ``patience``: seconds to wait for the quorum that confirms the lease.
     """
+
+    def record(settled: Settled, behind: dict[str, str]) -> None:
+        """Record the chains, and again if another program has begun to use them meanwhile."""
+        silent = {view.region for view, state in zip(views, settled.states, strict=True) if state is None}
+        alone = None
+        while alone != lease.alone:
+            alone = lease.alone
+            record_finals(path, views, behind, silent, alone=alone)
+            lease.try_check(patience)
+
     for _ in range(ENDS):
         settled = settle(views)
-        lease.check(ELECTION)
+        lease.try_check(patience)
         behind = dict(settled.behind)
-        _record_finals(path, views, behind, lease)
+        record(settled, behind)
         if not have_moved(views, settled):
             return settled, behind
         if not lease.alone:  # another program continues to write
             break
     behind = {view.region: "its chain changed while the regions were read" for view in views}
-    _record_finals(path, views, behind, lease)
+    record(settled, behind)
     return replace(settled, since=None), behind
 
 
-def _record_finals(path: Path, views: Sequence[View], behind: dict[str, str], lease: Lease) -> None:
-    """Record each region's whole chain. Repeat this if another program has begun to use the chain.
+def record_finals(
+    path: Path, views: Sequence[View], behind: dict[str, str], silent: Collection[str] = (), *, alone: bool
+) -> None:
+    """Record each region's whole chain. A region that is ``silent`` or cannot be read is added to ``behind``."""
+    with Recorder(path) as recorder:
+        for view in views:
+            held = {"caught_up": view.region not in behind, "alone": alone}
+            is_silent = view.region in silent  # another query would only time out, too
+            trouble = f"{view.primary()} does not answer" if is_silent else _record_final(recorder, view, held)
+            if trouble:
+                behind[view.region] = f"could not be read at the end: {trouble}"
+                recorder.unreadable(view.region, view.primary(), trouble, alone=alone)
 
-    A region that cannot be read is added to ``behind``.
+
+def _record_final(recorder: Recorder, view: View, held: Mapping[str, bool]) -> str:
+    """Record one region's chain. Returns why that has failed, or an empty string."""
+    try:
+        with Store(view, timeout=60 if held["caught_up"] else 5) as store, store.snapshot() as now:
+            recorder.final(view.region, store.node, now.chain(), now.requests(), **held)
+    except Unavailable as error:
+        return error.what
+    return ""
+
+
+def require_chain(views: Sequence[View], settled: Settled, chain: int) -> None:
+    """Raise `ClusterError` if a region has begun a chain after log position ``chain``. It needs no ZooKeeper.
+
+    Regions that did not answer when they ``settled``, or do not answer now, are ignored.
     """
-    while True:
-        alone = lease.alone
-        with Recorder(path) as recorder:
-            for view in views:
-                held = {"caught_up": view.region not in behind, "alone": alone}
-                try:
-                    with Store(view, timeout=60 if held["caught_up"] else 5) as store, store.snapshot() as now:
-                        recorder.final(view.region, store.node, now.chain(), now.requests(), **held)
-                except Unavailable as error:
-                    behind[view.region] = f"could not be read at the end: {error.what}"
-                    recorder.unreadable(view.region, view.primary(), error.what, alone=alone)
-        lease.check(ELECTION)
-        if lease.alone == alone:
-            return
+    for view, state in zip(views, settled.states, strict=True):
+        if state is None:
+            continue
+        with suppress(Unavailable), Primary(view) as primary:
+            if primary.cursor().chain > chain:
+                raise ClusterError(
+                    f"{view.region}: another program has begun a new chain",
+                    "The run's appends cannot be judged. Run it again.",
+                )

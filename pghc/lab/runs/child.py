@@ -22,9 +22,9 @@ from pghc.lab.runs.activity import Activity
 from pghc.lab.runs.client_faults import ClientFaults, Fault
 from pghc.lab.runs.clients import COUNTS, Job, RegionClients
 
-#: "watch": report the activity, too. "end": begin no more appends. "stop": close the writer. A number is
-#: the time at which the last fault ended.
-Order = Literal["go", "watch", "end", "stop"] | float | Fault
+#: "watch": report the activity, too. "end": begin no more appends. "give up": wait for no more answers.
+#: "stop": close the writer. A number is the time at which the last fault ended.
+Order = Literal["go", "watch", "end", "give up", "stop"] | float | Fault
 
 REPORT_SECONDS = 0.2
 #: For the servers to come back, in the replacement of a killed process.
@@ -93,6 +93,9 @@ class _Child:
                 case "end":
                     if self._clients:
                         self._clients.shift.stop()
+                case "give up":
+                    if self._clients:
+                        self._clients.gives_up = True
                 case float():
                     if self._clients:
                         self._clients.shift.calm = order

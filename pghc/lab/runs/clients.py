@@ -109,6 +109,7 @@ class RegionClients:
         self.latencies = array("d")
         self.lock = threading.Lock()
         self.shift = Shift(job.recovery)
+        self.gives_up = False  # whether to stop waiting for answers once the shift is over
         self.stopped = 0.0  # when `run` ended, on the monotonic clock
         self.random = random.Random(f"{job.seed} {self.region} {job.life}")  # noqa: S311  # no secrets: ids, samples
         region = job.view.topology.region(self.region)
@@ -147,7 +148,7 @@ class RegionClients:
         return 3 if self.writer.exactly_once else 1
 
     def _await_clients(self, threads: Sequence[threading.Thread]) -> None:
-        """Wait until each client has ended or hangs. An append that hangs is indefinite."""
+        """Wait until each client has ended, hangs or gives up. An append without an answer is indefinite."""
         limit = self._tries * self.job.timeout + HUNG_SECONDS
 
         def hangs(thread: threading.Thread) -> bool:
@@ -155,11 +156,13 @@ class RegionClients:
             return now - self.unanswered.get(thread.name, now) > limit
 
         while alive := [thread for thread in threads if thread.is_alive()]:
-            if self.shift.is_over and all(map(hangs, alive)):
+            if self.shift.is_over and (self.gives_up or all(map(hangs, alive))):
                 self.shift.stop()
+                when = "by the end of the run" if self.gives_up else f"within {limit:g} s"
                 with self.lock:
-                    self.counts["info"] += len(alive)
-                    self.errors[f"append has not returned within {limit:g} s"] += len(alive)
+                    unanswered = len(self.unanswered)
+                    self.counts["info"] += unanswered
+                    self.errors += Counter({f"append has not returned {when}": unanswered})
                 return
             alive[0].join(0.1)
 

@@ -98,6 +98,10 @@ class Crew(Stopwatch, ABC):
     def results(self) -> list[tuple[str, dict[str, Any]]]:
         """The region and the numbers of each job."""
 
+    @abstractmethod
+    def give_up(self) -> None:
+        """After `end`, let the clients wait for no more answers. Their open appends count as indefinite."""
+
     def watch(self, hear: Callable[[dict[str, Any]], None]) -> None:
         """Call ``hear`` several times per second with each region's report, see `pghc.lab.runs.crew`."""
         raise BadInput("only clients in processes of their own can be watched", "Run a writer by its class or name.")

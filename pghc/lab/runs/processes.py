@@ -61,6 +61,10 @@ class ClientProcesses(Crew):
         for lives in self._lives:
             lives[-1].tell("end")
 
+    def give_up(self) -> None:
+        for lives in self._lives:
+            lives[-1].tell("give up")
+
     def set_calm(self, moment: float) -> None:
         if moment != self.calm:
             super().set_calm(moment)

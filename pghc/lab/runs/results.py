@@ -36,7 +36,8 @@ class Run:
     ``late``: how many of each region's acknowledged appends were still in flight when the time was over.
     ``faults``: each fault's ``begin``, ``end`` and ``name``. ``stopped``: when each region's clients stopped. Both are
     in seconds since the clients began. ``schedule``: the random faults that were planned. ``recovery``: see
-    `RunSettings`. ``ordered``: as the writer says of itself.
+    `RunSettings`. ``ordered``: as the writer says of itself. ``chain``: the log position at which the run began its
+    chain, or None if it continued one.
     """
 
     writer: str
@@ -56,6 +57,7 @@ class Run:
     stopped: dict[str, float] = field(default_factory=dict, repr=False)
     recovery: float = field(default=0.0, repr=False)
     ordered: bool = field(default=False, repr=False)
+    chain: int | None = field(default=None, repr=False)
 
     @property
     def appends(self) -> int:

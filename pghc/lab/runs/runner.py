@@ -21,14 +21,22 @@ from typing import Unpack
 
 from pghc.app.histories.history import Recorder
 from pghc.app.histories.merge import merge
-from pghc.app.lease import ELECTION, Lease
+from pghc.app.lease import Lease
 from pghc.app.writers.base import Appender, require_parts
 from pghc.app.writers.choosing import check_name, current_class
 from pghc.app.writers.queue import MAX_IN_FLIGHT
 from pghc.cluster.interface import Backend, CanReplace
 from pghc.errors import BadInput, ClusterError
 from pghc.host.output_files import check_plain, check_writable, replacing
-from pghc.lab.runs.chains import Settled, begin_chain, catch_up, complete_log, record_end, record_inheritance
+from pghc.lab.runs.chains import (
+    Settled,
+    begin_chain,
+    catch_up,
+    complete_log,
+    record_end,
+    record_inheritance,
+    require_chain,
+)
 from pghc.lab.runs.clients import Job, RunSettings
 from pghc.lab.runs.crew import Crew
 from pghc.lab.runs.disturbing import check_faults, default_seconds, disturbing, note_outages, server_and_link_faults
@@ -73,8 +81,8 @@ def run(
     one. ``nemesis``: inject the random faults of ``seed``, and heal them. ``say`` gets a line for each.
     ``during``: called in a thread when the clients begin, to inject faults. It must end when its ``Crew`` has ended.
     ``history_path``: a new file for the history, or the unchanged one of an earlier run.
-    ``patience``: seconds to wait in the end for a region that is behind and makes no progress. One that does
-    not answer adds some seconds.
+    ``patience``: seconds to wait in the end for a region that is behind and makes no progress, and for
+    ZooKeeper's quorum. A region that does not answer adds some seconds.
     ``settings``: those of the clients, see `RunSettings`.
     """
     label = name_of(writer)
@@ -106,8 +114,7 @@ def run(
         timeout = min(plan["timeout"], 10.0)
         lease = Lease(first, f"a run of {label}", "+".join(sorted(orderings)), fresh=fresh, timeout=timeout)
         stack.enter_context(lease)
-        if fresh:
-            begin_chain(list(views.values()), kinds[0].ordering if kinds else None)
+        chain = begin_chain(list(views.values()), kinds[0].ordering if kinds else None) if fresh else None
         parts = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pghc-run-")))
         if keep_history and not fresh:
             complete_log(first)
@@ -123,27 +130,25 @@ def run(
         begun = crew.begun()
         now = [backend.view(name) for name in views]  # a region may have failed over
         ordered = bool(kinds) and all(kind.ordered for kind in kinds)
-        settle = partial(
-            catch_up,
-            limit=patience,
-            still=5.0 if ordered else 1.0,  # healed servers need time
-            by_log=bool(kinds) and all(kind.exactly_once for kind in kinds),
-        )
+        by_log = bool(kinds) and all(kind.exactly_once for kind in kinds)
+        settle = partial(_settle, patience=patience, ordered=ordered, by_log=by_log)
         path = None
         if keep_history:
-            settled, behind = record_end(now, parts / "final.jsonl", lease, settle)
+            settled, behind = record_end(now, parts / "final.jsonl", lease, settle, patience)
             path = Path(history_path) if history_path else new_history()
             histories = [leave_out(part, begun) for part in sorted(parts.glob("*.[0-9]*.jsonl"))]
             with replacing(path, "history") if history_path else nullcontext(path) as new:
                 merge([*histories, parts / "final.jsonl"], new)
         else:
             settled = settle(now)
-            lease.check(ELECTION)
+            lease.try_check(patience)
             behind = dict(settled.behind)
+        if lease.is_in_doubt and chain is not None and not begun:
+            require_chain(now, settled, chain)
         done = _result(label, path, crew, settled, ended, behind)
         if done.failed or done.unknown:
             note_outages(backend, done.faults)
-        return replace(done, schedule=events, recovery=plan["recovery"], ordered=ordered)
+        return replace(done, schedule=events, recovery=plan["recovery"], ordered=ordered, chain=chain)
 
 
 def _plan(settings: RunSettings, *, nemesis: bool) -> RunSettings:
@@ -250,6 +255,15 @@ def _await_clients(crew: Crew, plan: RunSettings, lease: Lease, progress: Report
             progress(min(crew.elapsed, seconds), counts["ok"], counts["fail"] + counts["info"])
         time.sleep(0.05)
     return time.monotonic()
+
+
+def _settle(views: Sequence[View], *, patience: float, ordered: bool, by_log: bool) -> Settled:
+    """Wait for the regions. Healed servers get their time before a difference counts, whatever the ``patience``."""
+    still = 5.0 if ordered else 1.0
+    settled = catch_up(views, limit=patience, still=still, by_log=by_log)
+    if settled or settled.behind or patience >= still:
+        return settled
+    return catch_up(views, limit=still, still=still, by_log=by_log)
 
 
 def _result(

@@ -51,6 +51,10 @@ class ClientThreads(Crew):
             group.shift.stop()
         super().end()
 
+    def give_up(self) -> None:
+        for group in self._groups:
+            group.gives_up = True
+
     def set_calm(self, moment: float) -> None:
         super().set_calm(moment)
         for group in self._groups:

@@ -902,6 +902,6 @@ def test_what_broadcast_sent_to_a_chain_that_ends_is_indefinite() -> None:
 
 def test_a_region_that_did_not_answer_is_asked_nothing_more(monkeypatch: pytest.MonkeyPatch) -> None:
     reader = Mock(**{f"{name}.side_effect": Unavailable("no answer") for name in ("cursor", "rows")})
-    monkeypatch.setattr(chains, "Primary", lambda _: reader)
+    monkeypatch.setattr(chains, "Primary", lambda _view, **_: reader)
     assert chains.catch_up([VIEW], limit=0.01).behind
     reader.rows.assert_not_called()

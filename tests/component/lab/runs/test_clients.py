@@ -101,6 +101,19 @@ def test_an_append_that_hangs_is_indefinite_and_its_late_answer_is_ignored(
     assert [event.type for event in history.read_history(path)] == ["invoke"]
 
 
+def test_an_append_that_is_given_up_is_indefinite_long_before_its_timeout(tmp_path: Path) -> None:
+    path, may_return = tmp_path / "history.jsonl", threading.Event()
+    writer = Scripted(iter([]))
+    with Recorder(path) as recorder:
+        clients = RegionClients(Job(VIEW, "scripted", 1, 600.0, 0.0, 600.0, str(path), 0, 0), writer, recorder)
+        clients.gives_up = True
+        writer.answered = lambda: (clients.shift.stop(), may_return.wait(60))
+        clients.run()
+        may_return.set()
+    assert clients.counts == {"info": 1}
+    assert clients.errors == {"append has not returned by the end of the run": 1}
+
+
 @pytest.mark.parametrize(("stands", "word"), [(1, "valid"), (0, "invalid")])
 def test_a_client_that_looks_reads_its_primary_right_after_the_answer_and_waits_for_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, stands: int, word: str
@@ -320,7 +333,7 @@ def caught_up(monkeypatch: pytest.MonkeyPatch, *scripts: Callable[[int], int | N
     class Stands:
         reader = SimpleNamespace(close=lambda: None, node="a primary")
 
-        def __init__(self, view: View) -> None:
+        def __init__(self, view: View, _timeout: float) -> None:
             self.name, self.looks, self.script = view.region, count(), scripts[VIEWS.index(view)]
             self.state: chains.State | None = None
 

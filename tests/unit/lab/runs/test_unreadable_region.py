@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
@@ -37,7 +36,7 @@ def test_a_region_whose_primary_refuses_connections_is_not_said_to_lack_entries(
         closed.bind(("127.0.0.1", 0))
         addresses = {node.name: Address(*closed.getsockname()) for node in load().nodes}
         view = View("ap-south", load(), addresses, Credentials())
-        chains._record_finals(tmp_path / "end.jsonl", [view], behind, Mock(alone=True))
+        chains.record_finals(tmp_path / "end.jsonl", [view], behind, alone=True)
     verdict = check_history([*read_history(tmp_path / "run.jsonl"), *read_history(tmp_path / "end.jsonl")])
     assert verdict.word == "unknown"
     assert str(verdict).startswith("Unknown: ap-south did not answer at the end of the run.")
