@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 import tomllib
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -16,15 +15,14 @@ from typing import Any, NamedTuple
 
 from pghc.app.writers.choosing import NAMES
 from pghc.cluster.faults.actions import ABILITIES, ACTIONS, act
-from pghc.cluster.interface import Backend, CanPartition, CanPause
-from pghc.errors import BadInput, PghcError
+from pghc.cluster.interface import Backend, CanPartition, CanPause, CanReplace, Status
+from pghc.errors import BadInput, ClusterError, PghcError
 from pghc.host import Progress
-from pghc.host.concurrency import polls
+from pghc.host.wording import listed
 from pghc.lab.live.commands_elsewhere import for_any_terminal
 from pghc.lab.live.events import Stream, make
 from pghc.lab.live.observer import Observer
-from pghc.lab.runs import runner
-from pghc.lab.runs.crew import Crew
+from pghc.lab.live.own_runs import OwnRuns
 
 #: Limits: seconds of a run, clients per region, milliseconds of a link's delay.
 MOST_SECONDS, MOST_CLIENTS, MOST_DELAY = 600, 20, 2_000
@@ -92,37 +90,33 @@ class Control:
         self._pool = ThreadPoolExecutor(4, "live")
         self._links = ThreadPoolExecutor(1, "live links")  # one thread, so that the last order wins
         self._lock = threading.Lock()
-        self._crew: Crew | None = None
-        self._running = self._stopping = self._closed = False
-        self._judged: tuple[int, Path | None] = -1, None  # chain and history of the last run
+        self._runs = OwnRuns(backend, stream, observer)
+        self._open: list[tuple[str, Mapping[str, Any]]] = []  # the orders for servers that have not ended
         self._ids = count(1)
         self.think_seconds = 0.0  # of the clients of later runs
         self._orders: dict[str, tuple[Callable[..., None], tuple[str, ...]]] = {  # each with its parameters
             "run": (self._run, ("writer", "clients", "seconds")),
-            "stop": (self.stop, ()),
+            "stop": (self._runs.stop, ()),
             "heal": (self._heal, ("progress",)),
             **{name: (partial(act, backend, name), action.parameters) for name, action in ACTIONS.items()},
         }
 
     def close(self) -> None:
         """End a run that was started here."""
-        with self._lock:
-            self._closed = True  # a run that was ordered and has not started does not start
-        self.stop()
-        for _ in polls(30, 0.05):
-            if not self._running:
-                break
+        self._runs.close()
         for pool in (self._pool, self._links):
             pool.shutdown(wait=False, cancel_futures=True)
 
     @property
     def history(self) -> Path | None:
         """The history of the last run, if its chain is still the current one."""
-        chain, path = self._judged
-        return path if chain == self.observer.chain else None
+        return self._runs.history
 
     def do(self, order: Mapping[str, Any]) -> None:
-        """Start an order such as ``{"do": "kill", "node": "eu-west-primary"}``. Raises `BadInput`."""
+        """Start an order such as ``{"do": "kill", "node": "eu-west-primary"}``. Raises `BadInput`.
+
+        An order that is already being carried out is ignored, because it comes from a second click or a second tab.
+        """
         if not isinstance(order, Mapping):
             raise BadInput("the order is not a JSON object", 'Send one such as {"do": "stop"}.')
         name = order.get("do")
@@ -131,8 +125,21 @@ class Control:
         given = {key: self._check_argument(key, value) for key, value in order.items() if key != "do"}
         if other := {*given} ^ {*self._orders[name][1]} - {"progress"}:
             raise BadInput(f"the order {name} has missing or unknown arguments: {', '.join(sorted(other))}")
-        pool = self._links if "source" in given else self._pool
-        pool.submit(self._execute_order, name, SAYINGS[name].python.format_map(given), given)
+        if self._admit(name, given):
+            pool = self._links if "source" in given else self._pool
+            pool.submit(self._execute_order, name, SAYINGS[name].python.format_map(given), given)
+
+    def _admit(self, name: str, given: Mapping[str, Any]) -> bool:
+        """Note that this order begins. Returns False if the same one has begun and not ended."""
+        if name == "run":
+            return self._runs.reserve(given["writer"])
+        if name == "stop" or "source" in given:  # repeating these changes nothing, and the last one must win
+            return True
+        with self._lock:
+            if (name, given) in self._open:
+                return False
+            self._open.append((name, given))
+            return True
 
     def _check_argument(self, key: str, value: object) -> Any:
         topology = self._backend.topology
@@ -166,80 +173,16 @@ class Control:
             error = _without_driver_text(trouble)
         except Exception as trouble:
             error = f"unexpected {type(trouble).__name__}: {trouble}"
+        with self._lock, suppress(ValueError):  # first, because the event may lead to the same order again
+            self._open.remove((name, given))
         self._stream.put(make("did", id=number, name=name, given=given, python=said, error=error))
         self.observer.look()
 
-    # Runs
-
-    def _run(self, writer: str, clients: int, seconds: int) -> None:
-        """Run a workload, and report its progress and verdict to the stream. Refuses a second concurrent run."""
-        with self._lock:
-            if self._closed:
-                raise BadInput("the page is closed")
-            if self._running:
-                raise BadInput("a run is in progress", "Stop it first.")
-            self._running, self._stopping = True, False
-
-        def tell(state: str, ok: int = 0, **more: Any) -> None:
-            """Put the run's state into the stream, and note whether the run is still in progress."""
-            self._running = state not in ("done", "failed")  # first: the event may start the next run
-            self._stream.put(make("run", state=state, writer=writer, clients=clients, acknowledged=ok, **more))
-
-        told = 0.0
-
-        def progress(elapsed: float, ok: int, failed: int) -> None:
-            nonlocal told
-            if time.monotonic() - told >= 0.25:
-                told = time.monotonic()
-                tell(
-                    "running", ok, failed=failed, seconds=round(elapsed, 1), ending=self._stopping or elapsed >= seconds
-                )
-
-        try:
-            tell("starting")
-            done = runner.run(
-                self._backend,
-                writer,
-                clients=clients,
-                seconds=seconds,
-                think_seconds=self.think_seconds,
-                progress=progress,
-                during=self._follow_clients,
-            )
-            tell("judging", done.appends)
-            verdict = done.verdict
-            self._judged = self.observer.chain, done.path
-            first = verdict.anomalies[0] if verdict.anomalies else None
-            tell(
-                "done",
-                done.appends,
-                failed=done.failed + done.unknown,
-                seconds=round(done.seconds, 1),
-                valid=verdict.valid,
-                text=str(verdict),
-                number=first.zk_id if first else None,
-            )
-        except BaseException as trouble:
-            tell("failed", text=str(trouble))
-            raise
-
-    def _follow_clients(self, crew: Crew) -> None:
-        """Stream the clients' reports, and let `stop` reach the clients, until the run ends."""
-        crew.watch(lambda report: self._stream.put(make("clients", **report)))
-        self._crew = crew
-        if self._stopping:
-            crew.end()
-        while not crew.wait(60):
-            pass
-        self._crew = None
-
-    def stop(self) -> None:
-        """Stop the run that was started here: its clients send no more appends."""
-        self._stopping = True
-        if crew := self._crew:
-            crew.end()
+    def _run(self, _writer: str, clients: int, seconds: int) -> None:
+        self._runs.run(clients, seconds, self.think_seconds)
 
     def _heal(self, progress: Progress) -> None:
+        """Repair all that needs no decision. Raises `ClusterError` if lost data remains."""
         backend = self._backend
         if isinstance(backend, CanPause):
             for node in backend.status().nodes:
@@ -249,6 +192,22 @@ class Control:
         if isinstance(backend, CanPartition):
             self._links.submit(backend.heal_links).result()
         backend.up(progress)
+        if isinstance(backend, CanReplace):
+            _refuse_losses(backend.status())
+
+
+def _refuse_losses(status: Status) -> None:
+    """Raise `ClusterError` if servers lack their data. It names them, or their region if all its databases do."""
+    lost = [node for node in status.nodes if node.lack]
+    if not lost:
+        return
+    with_data = {node.region for node in status.nodes if node.role in ("primary", "replica") and not node.lack}
+    names = dict.fromkeys(node.name if node.region in with_data else node.region for node in lost)
+    regions = dict.fromkeys(node.region for node in lost)
+    raise ClusterError(
+        f"the data of {listed(names)} is still lost, because a restart cannot bring it back",
+        f'Click {listed(regions)} on the map, and press "Rebuild the region".',
+    )
 
 
 def _without_driver_text(trouble: PghcError) -> str:

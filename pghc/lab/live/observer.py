@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -32,6 +33,7 @@ from pghc.errors import PghcError
 from pghc.host.postgres_connections import BoundedConnection
 from pghc.lab.live.events import Event, Stream, field, make
 from pghc.lab.live.evidence import PLACES, Evidence, stride
+from pghc.lab.live.outage import Outage
 from pghc.lab.runs.latency import round_trips
 from pghc.topology import View
 
@@ -101,7 +103,11 @@ class Observer:
         self._views = {name: backend.view(name) for name in topology.names}
         self._evidence, self._lock = Evidence(topology.names), threading.Lock()
         self._states: dict[str, tuple[str, str]] = {}
+        self._losses: Counter[str] = Counter()  # by server, it grows whenever its data is seen to be gone
         self._primaries: dict[str, str] = {}
+        self._links: dict[tuple[str, str], tuple[float, str]] = {}
+        self._ends: dict[str, tuple[int, int, int]] = {}  # by region: its chain, watermark and greatest entry
+        self._holders: list[Holder] = []
         self._stop = threading.Event()
         self._amiss = threading.Event()  # the status is needed
         self._ordered = threading.Event()  # a link may have changed
@@ -169,6 +175,8 @@ class Observer:
         with self._lock:  # also for the event, so that the last event is the last state
             if self._states.get(node) != (state, detail):
                 self._states[node] = state, detail
+                if state in ("lost", "rebuilding"):
+                    self._losses[node] += 1
                 self.stream.put(make("up", server=node, state=state, detail=detail))
 
     def silent(self, node: str) -> None:
@@ -185,6 +193,7 @@ class Observer:
         """Report the new rows of a primary, and the conclusions from them."""
         seen = [Row(field(event, "number"), field(event, "node"), field(event, "hash")) for event in rows]
         with self._lock:
+            self._ends[region] = chain, field(mark, "complete"), field(mark, "greatest")
             self.stream.put(*self._evidence.take(mark["t"], region, chain, seen, verified, broken))
             if chain == self._evidence.chain:
                 self.stream.put(*rows, mark)
@@ -203,6 +212,29 @@ class Observer:
     def wanted(self) -> tuple[int, int] | None:
         """The first and last number of the entries that each region should report, to locate a fork."""
         return self._evidence.wanted
+
+    def outage(self) -> Outage:
+        """The primaries, ZooKeeper servers and links that do not work, as last seen."""
+        topology = self.backend.topology
+        with self._lock:
+            down = {node: state for node, (state, _) in self._states.items() if state != "running"}
+            return Outage(
+                topology.names,
+                primaries={region: down[node] for region, node in self._primaries.items() if node in down},
+                voters={region.name for region in topology.regions if region.zookeeper in down},
+                cuts={pair for pair, (_, state) in self._links.items() if state != "open"},
+            )
+
+    @property
+    def are_level(self) -> bool:
+        """Whether all primaries answer, and their chains are equally long."""
+        with self._lock:
+            ends = set(self._ends.values())
+        return len(ends) == 1 and not self.outage().primaries
+
+    def losses(self, node: str) -> int:
+        """A number that grows whenever the server loses its data."""
+        return self._losses[node]
 
     # The threads
 
@@ -243,6 +275,7 @@ class Observer:
             pause = ZOOKEEPER if self._states else 0.1
             if self.wait(pause):
                 return
+            self._report_writer()  # a run may end while ZooKeeper does not answer
             for region in self.backend.topology.regions:
                 try:
                     role = zookeeper_role(self._views[region.name].addresses[region.zookeeper], 1.0)
@@ -265,19 +298,25 @@ class Observer:
                             for position in asked:
                                 self._unnumbered.pop(position, None)
                         self.stream.put(*(make("num", at, position=position) for position, at in times.items()))
-                        self._report_writer(sequencer)
+                        self._read_leases(sequencer)
             except PghcError:
                 self.wait(1.0)
 
-    def _report_writer(self, sequencer: Log) -> None:
-        """Report which writer runs. The lease names it, also for a run of a terminal or a notebook."""
+    def _read_leases(self, sequencer: Log) -> None:
+        """Read who uses the chain, and report the writer."""
         if time.monotonic() < self._writer_read + LEASE_SECONDS:
             return
         self._writer_read = time.monotonic()
         client = sequencer.client
         with suppress(NoNodeError, *LOST):
             leases = [client.get_async(f"{USERS}/{name}") for name in client.get_children_async(USERS).get(timeout=2)]
-            uses = {Holder(*json.loads(lease.get(timeout=2)[0])).what for lease in leases}
+            self._holders = [Holder(*json.loads(lease.get(timeout=2)[0])) for lease in leases]
+        self._report_writer()
+
+    def _report_writer(self) -> None:
+        """Report which writer runs. The lease names it, also for a run of a terminal or a notebook."""
+        with self._lock:
+            uses = {holder.what for holder in self._holders if not holder.is_gone}
             writer = uses.pop().partition("a run of ")[2] if len(uses) == 1 else ""
             if writer != self._writer:
                 self._writer = writer
@@ -285,13 +324,13 @@ class Observer:
 
     def _watch_links(self) -> None:
         """Watch the links, in a thread that a slow status does not hold up."""
-        links: dict[tuple[str, str], tuple[float, str]] = {}
         while not self.stopped and isinstance(self.backend, CanPartition):
             self._ordered.clear()
             with suppress(PghcError):
                 for at in self.backend.links():
-                    if links.get((at.source, at.target)) != (at.delay_ms, at.state):
-                        links[at.source, at.target] = at.delay_ms, at.state
+                    if self._links.get((at.source, at.target)) != (at.delay_ms, at.state):
+                        with self._lock:
+                            self._links[at.source, at.target] = at.delay_ms, at.state
                         self.stream.put(
                             make("link", source=at.source, target=at.target, delay=at.delay_ms, state=at.state)
                         )
@@ -337,6 +376,7 @@ class _PrimaryWatcher:
         self._evidence = evidence
         self._observer, self._view, self._node = observer, view, view.primary()
         self._seen, self._verified, self._answered = _Seen(), 0, (0, 0)
+        self._copy = self._node, 0  # the server that was read, and its `Observer.losses` by then
         self._missing: list[int] = []
         self._hashes: dict[int, str] = {0: ROOT}  # hashes and nodes of the newest rows
         self._nodes: dict[int, str] = {}
@@ -348,6 +388,7 @@ class _PrimaryWatcher:
             try:
                 self._node = observer.primary(self._view.region)
                 with observer.connect(self._view, self._node) as connection:
+                    self._forget_other_copy()
                     connection.execute(f"listen {CHANNEL}")
                     known = connection.execute("select roident::int, roname from pg_replication_origin").fetchall()
                     log = next((number for number, name in known if name == "log"), -1)
@@ -362,6 +403,12 @@ class _PrimaryWatcher:
                 _report_failure(observer, self._node, error)
             except PghcError:  # the cluster is down
                 observer.wait(1.0)
+
+    def _forget_other_copy(self) -> None:
+        """Read the chain anew after a promotion or a rebuild, because this copy may have other rows."""
+        copy = self._node, self._observer.losses(self._node)
+        if copy != self._copy:
+            self._copy, self._seen, self._answered = copy, _Seen(), (0, 0)
 
     def _report_changes(self, connection: BoundedConnection, seen: _Seen, now: float, log: int) -> None:
         chain, mark, top, _ = seen

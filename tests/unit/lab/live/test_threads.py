@@ -19,6 +19,8 @@ from pghc.errors import BadInput, ClusterError
 from pghc.lab.live.control import Control
 from pghc.lab.live.events import Stream, field
 from pghc.lab.live.observer import Observer
+from pghc.lab.live.outage import Outage
+from pghc.lab.live.own_runs import OwnRuns
 from tests.helpers.waiting import until
 
 REGIONS = load().names
@@ -42,7 +44,7 @@ def test_regions_that_are_seen_at_once_do_not_end_each_others_threads() -> None:
         for first in range(at, 60_000, 30 * len(REGIONS)):
             positions = range(first, first + 30 * len(REGIONS), len(REGIONS))
             rows = [{"k": "row", "t": 0, "n": 1, "d": "a", "h": "", "o": "here", "p": each} for each in positions]
-            observer.tell(REGIONS[at], {"k": "at", "t": 0, "v": REGIONS[at]}, rows, 0, None, 1)
+            observer.tell(REGIONS[at], {"k": "at", "t": 0, "v": REGIONS[at], "w": 0, "m": 0}, rows, 0, None, 1)
 
     with ThreadPoolExecutor(len(REGIONS)) as pool:
         list(pool.map(tell, range(len(REGIONS))))
@@ -100,16 +102,53 @@ def test_a_failed_connection_is_reported_without_the_text_of_the_database_driver
 
 
 def test_a_run_that_was_ordered_and_had_not_begun_does_not_begin_when_nobody_looks_any_more() -> None:
-    asked = control(SimpleNamespace(topology=load()))
-    asked.close()
+    runs = OwnRuns(Mock(), Stream(), Mock())
+    runs.close()
+    runs.reserve("causal")
     with pytest.raises(BadInput):
-        asked._run("causal", 1, 1)
+        runs.run(1, 1, 0)
 
 
-def test_who_hears_that_a_run_is_over_may_start_another() -> None:
-    heard = []
-    asked = control(SimpleNamespace(topology=load()))  # which has no servers: a run fails
-    asked._stream = Mock(put=lambda event: heard.append((event["s"], asked._running)))
+def test_a_run_is_reserved_once_and_until_its_last_event() -> None:
+    stream, observer = Stream(), Mock()
+    observer.outage.return_value = Outage(REGIONS, {}, (), ())
+    runs = OwnRuns(SimpleNamespace(topology=load()), stream, observer)  # which has no servers
+    assert runs.reserve("causal")
+    assert not runs.reserve("causal")
+    with pytest.raises(BadInput, match="a run of causal is in progress"):
+        runs.reserve("naive")
     with pytest.raises(AttributeError):
-        asked._run("causal", 1, 1)
-    assert heard == [("starting", True), ("failed", False)]
+        runs.run(1, 1, 0)
+    assert [field(event, "state") for event in json.loads(b"[" + stream.since(0)[1] + b"]")] == ["starting", "refused"]
+    assert runs.reserve("naive")
+
+
+def test_an_order_is_ignored_while_the_same_one_is_carried_out_and_not_afterwards() -> None:
+    may_end, stream = threading.Event(), Stream()
+    backend = SimpleNamespace(topology=load(), up=Mock(side_effect=lambda _progress: may_end.wait(60)))
+    with closing(Control(backend, stream, Mock())) as asked:
+        asked.do({"do": "heal"})
+        asked.do({"do": "heal"})
+        may_end.set()
+        until("the order has ended", lambda: b'"did"' in stream.since(0)[1])
+        asked.do({"do": "heal"})
+        until("the next one has ended", lambda: stream.last >= 4)
+    assert backend.up.call_count == 2
+
+
+@pytest.mark.parametrize(
+    ("primaries", "voters", "cuts", "reason"),
+    [
+        ({}, ["us-east"], [], None),
+        ({}, [], [("us-east", "ap-south")], None),
+        ({}, ["us-east"], [("us-east", "ap-south")], None),
+        ({"eu-west": "paused"}, [], [], "that of eu-west is down"),
+        ({"eu-west": "lost"}, ["eu-west"], [], "Rebuild the region"),
+        ({}, ["us-east", "eu-west"], [], "ZooKeeper has no majority"),
+        ({}, ["eu-west"], [("us-east", "ap-south")], "ZooKeeper has no majority"),
+        ({}, [], [("us-east", "ap-south"), ("ap-south", "eu-west")], "ap-south cannot reach ZooKeeper's majority"),
+    ],
+)
+def test_only_a_fault_that_keeps_a_run_from_beginning_is_an_obstacle(primaries, voters, cuts, reason) -> None:
+    obstacle = Outage(REGIONS, primaries, voters, cuts).obstacle()
+    assert reason in str(obstacle) if reason else obstacle is None
