@@ -383,7 +383,7 @@ def test_rare_states_have_their_sentences(chromium: Browser, tmp_path: Path) -> 
     with told(chromium, tmp_path) as (page, put):
         headline = part(page, "headline")
         put(k="run", s="failed", w="causal", c=1, ok=0, x="the clients of us-east ended early: killed")
-        expect(headline).to_have_text("The run of causal has failed")
+        expect(headline).to_have_text("The run of causal was interrupted")
         expect(part(page, "why")).to_have_text("The clients of us-east ended early: killed")
         put(k="run", s="running", w="locked", c=1, ok=3)
         for region in ("us-east", "eu-west", "ap-south"):

@@ -9,6 +9,8 @@ import { digits } from "./words.js";
 const NAMES_PX = 90;
 const CELL_PX = 62;
 const ROW_PX = 38;
+/** A row's time is that of its insert. Its commit makes it visible at most this much later. */
+const COMMIT_MS = 1000;
 
 export class Lanes {
   constructor(view) {
@@ -26,6 +28,10 @@ export class Lanes {
       "data-part": "lanes",
       "aria-hidden": "true",
       onpointerdown: (event) => this.#press(event),
+      // The first click of a double click may have closed the actions of a server, which covered this entry
+      onmousedown: ({ detail }) => {
+        if (detail > 1) this.pressed = null;
+      },
       onpointerup: () => this.#release(),
     });
     const heading = h(
@@ -50,7 +56,7 @@ export class Lanes {
     this.pressed = null;
   }
 
-  draw({ verdict }, time) {
+  draw({ verdict, emptied }, time) {
     const { seen, follow, replay } = this.view;
     const followed = follow.journey?.entry;
     const chain = followed?.chain ?? seen.chain(time);
@@ -69,7 +75,7 @@ export class Lanes {
     setText(this.title, title);
 
     const broken = chain.bad.filter(({ number }) => columns.includes(number));
-    const scene = { chain, time, columns, followed, broken };
+    const scene = { chain, time, columns, followed, broken, emptied };
     this.drawn = [];
     const boxes = columns.map((number, column) => this.#column(scene, number, column));
     const names = seen.regions.map(
@@ -114,11 +120,12 @@ export class Lanes {
     const { chain, time, columns } = scene;
     const entries = chain.numbered(number);
     const x = NAMES_PX + column * CELL_PX;
-    const held = seen.regions.map(
-      (region) =>
-        entries.find((entry) => entry.arrivals.get(region)?.time <= time) ??
-        entries.find((entry) => seen.arrival(entry, region, time) <= time),
-    );
+    const held = seen.regions.map((region) => {
+      const since = (entry) => entry.arrivals.get(region)?.time;
+      const arrived = entries.filter((entry) => since(entry) <= time).sort((one, other) => since(one) - since(other));
+      // A rebuild may replace an entry with its rival
+      return arrived.at(-1) ?? entries.find((entry) => seen.arrival(entry, region, time) <= time);
+    });
     const forked = new Set(held.filter(Boolean)).size > 1;
     const frame = html`<rect class="clash" x="${x - 3}" y="1" width="${CELL_PX - 4}" height="${seen.regions.length * ROW_PX + 1}" rx="7"/>`;
     const cells = seen.regions.map((region, row) => {
@@ -129,7 +136,7 @@ export class Lanes {
         region,
         x,
         y: 4 + row * ROW_PX,
-        there: Boolean(held[row]),
+        had: Boolean(held[row]),
         forked,
         follows: columns[column - 1] === number - 1,
         first: !column,
@@ -139,20 +146,31 @@ export class Lanes {
     return html`${forked ? frame : ""}${cells}`;
   }
 
-  #cell({ time, broken, followed }, { entry, region, x, y, there, forked, follows, first }) {
+  /** Whether a region that had this entry has lost it: with its primary's disk, or to a copy that lacks it. */
+  #isLost({ time, emptied }, entry, region) {
+    const { seen } = this.view;
+    const mark = seen.regionMark(region, time);
+    const lacks = mark.greatest < entry.number && mark.time > seen.arrival(entry, region, time) + COMMIT_MS;
+    return lacks || emptied.includes(region);
+  }
+
+  #cell(scene, { entry, region, x, y, had, forked, follows, first }) {
+    const { time, broken, followed } = scene;
+    const lost = had && this.#isLost(scene, entry, region);
+    const there = had && !lost;
     const { seen } = this.view;
     const { number } = entry;
     const { complete } = seen.regionMark(region, time);
-    if (!there && seen.hello.plain && complete !== null) return ""; // nothing reported it on its way
+    if (!had && seen.hello.plain && complete !== null) return ""; // nothing reported it on its way
     const unread = !there && (complete === null || (complete >= number && !entry.arrivals.has(region)));
-    const state = there ? "here" : "coming";
+    const state = there ? "here" : lost ? "lost" : "coming";
     const everywhere = number < entry.chain.fork; // before a fork, all regions have the same entry
     const wrong = there && broken.some((event) => event.number === number && (everywhere || event.region === region));
     const middle = x + (CELL_PX - 10) / 2;
     const link =
       there && follows ? html`<path class="chainlink ${wrong ? "broken" : ""}" d="M${x - 10},${y + 17} h10"/>` : "";
     const skip = first || follows ? "" : html`<text class="skip" x="${x - 5}" y="${y + 21}">⋯</text>`;
-    const hash = there ? entry.hash.slice(0, 5) : unread ? "?" : "· · ·";
+    const hash = { here: entry.hash.slice(0, 5), lost: "lost", coming: unread ? "?" : "· · ·" }[state];
     const classes = `entry ${state} ${wrong ? "wrong" : ""} ${entry === followed ? "followed" : ""}`;
     return html`${link}${skip}<g class="${classes}" data-index="${this.drawn.push(entry) - 1}" data-entry="${number}"
       data-in="${region}" data-state="${state}" ${forked && there ? html`data-rival="${number}"` : ""} color="${colourOf(seen, entry.by)}">

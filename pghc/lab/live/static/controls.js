@@ -26,7 +26,7 @@ export class Controls {
     this.start = this.orderButton("Start", () => this.#run(), "main");
     this.stop = this.orderButton("Stop", () => ({ do: "stop" }));
     this.heal = this.orderButton("Repair all", () => ({ do: "heal" }));
-    this.heal.title = "Start stopped servers, resume paused ones and open all links. A wrong chain stays wrong.";
+    this.heal.title = "Start and resume servers, and open all links. Lost data stays lost, and a wrong chain wrong.";
     this.log = h("ol", { class: "log", "data-part": "log" });
     this.same = h("div", { class: "same", "data-part": "same" });
     const form = h(
@@ -48,10 +48,11 @@ export class Controls {
     this.showCommands(this.#run());
   }
 
-  /** A button that gives an order. On hover or focus, the panel shows the commands that do the same. */
+  /** A button that gives an order, once for a double click. On hover or focus, the panel shows the commands that do the same. */
   orderButton(text, order, look = "") {
     const show = () => this.showCommands(order());
-    const press = ({ currentTarget }) => currentTarget.ariaDisabled !== "true" && this.view.order(order());
+    const press = ({ currentTarget, detail }) =>
+      currentTarget.ariaDisabled !== "true" && detail < 2 && this.view.order(order());
     return button(text, press, { class: look, "data-do": order().do, onfocus: show, onmouseenter: show });
   }
 
@@ -74,15 +75,21 @@ export class Controls {
     for (const radio of this.radios) if (radio.value === writer) radio.checked = true;
   }
 
-  /** Give an order. A run gets the panel's settings, and waits until the present run has stopped. */
+  /** Give an order. A run gets the panel's settings, and waits until the run of another writer has stopped. */
   give(order) {
     const { seen, send } = this.view;
+    const run = seen.at("run", Infinity);
+    const waits = order.do === "run" && isActive(run);
     if (order.do === "run") this.#select(order.writer);
+    if (waits && run.writer === order.writer) {
+      this.refused(); // a second click, or another tab was faster
+      return;
+    }
     const complete = order.do === "run" ? this.#run() : order;
-    const waits = order.do === "run" && isActive(seen.at("run", Infinity));
     if (order.do === "run" || order.do === "stop") this.queued = waits ? complete : null;
     this.showCommands(complete);
-    this.sent = { order: complete, earlier: new Set(seen.until("doing", Infinity).map(({ id }) => id)) };
+    // If the same order is under way, the server ignores this one, and the events of that one answer it
+    this.sent = { order: complete, earlier: new Set(seen.until("did", Infinity).map(({ id }) => id)) };
     send(waits ? { do: "stop" } : complete);
   }
 
@@ -91,12 +98,12 @@ export class Controls {
     if (!this.sent) return null;
     const { order, earlier } = this.sent;
     const kind = ["run", "lose", ...REPAIRS].includes(order.do) ? "doing" : "did";
-    const answers = this.view.seen.until(kind, time);
-    if (answers.some(({ id, name }) => name === order.do && !earlier.has(id))) this.sent = null;
+    const answers = ({ id, name, given }) => name === order.do && given.writer === order.writer && !earlier.has(id);
+    if (this.view.seen.until(kind, time).some(answers)) this.sent = null;
     return this.sent && order;
   }
 
-  /** The server has refused an order, so none is awaited. */
+  /** An order is not carried out, so none is awaited. */
   refused() {
     this.sent = null;
     this.queued = null;
@@ -121,7 +128,7 @@ export class Controls {
     const { seen, ended } = this.view;
     const { writer, writing, run } = writerAt(seen, Infinity);
     const active = isActive(run);
-    if (this.queued && !active) this.give(this.queued);
+    if (this.queued && (!active || writer === this.queued.writer)) this.give(this.queued);
     const running = active || writing ? writer : null;
     if (running && running !== this.running && !this.queued) {
       this.#select(running); // it may have been started in another tab

@@ -3,6 +3,8 @@
 import { decode } from "./seen.js";
 
 const ACTIVE = ["starting", "running", "judging"];
+/** The states of a server without data. */
+const EMPTY = ["lost", "rebuilding"];
 export const REPAIRS = ["heal", "start", "resume", "promote", "rebuild"];
 /** An append without an answer for this long counts as waiting. Results of this period count as recent. */
 const RECENT_MS = 1000;
@@ -13,39 +15,55 @@ const STATUS_MS = 5000;
 
 export const isActive = (run) => ACTIVE.includes(run?.state);
 
-/** When the page last ordered a run. */
-const started = (seen, time) =>
-  seen.until("run", time).findLast(({ state }) => state === "starting")?.time ?? -Infinity;
+/** The page's latest run. A start that was refused leaves the run before it in place. */
+function runAt(seen, time) {
+  const run = seen.at("run", time);
+  if (run?.state !== "refused") return run;
+  return seen.until("run", time).findLast(({ state }) => state === "done" || state === "failed");
+}
 
 /** The writer of the chain, whether its clients write, and its run if the page has started it. */
 export function writerAt(seen, time) {
-  const run = seen.at("run", time);
+  const run = runAt(seen, time);
   if (isActive(run)) return { writer: run.writer, writing: run.state === "running", run };
   const chain = seen.chain(time);
-  const users = seen.until("user", time, run?.state === "done" ? run.time : -Infinity);
+  // A verdict may come long after the run has returned its lease
+  const judging = seen.until("run", time).findLast(({ state }) => state === "judging");
+  const ended = run?.state === "done" ? (judging ?? run).time : -Infinity;
+  const users = seen.until("user", time, ended);
   const other = users.findLast(({ writer }) => writer);
   const writing = Boolean(users.at(-1)?.writer);
-  const ownFailed = run?.state === "failed" && other?.time > started(seen, time);
-  if (other && !ownFailed && (writing || users.at(-1).time >= chain.time))
+  const attempt = seen.at("run", time);
+  const ordered = seen.until("doing", time).findLast(({ name }) => name === "run");
+  const held = other?.time > ordered?.time && other.time < attempt?.time;
+  const isOwn = held && attempt.state !== "done"; // the lease of a run of the page that had an error
+  if (other && !isOwn && (writing || users.at(-1).time >= chain.time))
     return { writer: other.writer, writing, run: null };
-  if (run?.time >= chain.time) return { writer: run.state === "done" ? run.writer : null, writing: false, run };
+  const isOfChain = run?.chain === undefined ? run?.time >= chain.time : run.chain >= chain.position;
+  if (isOfChain) return { writer: run.state === "done" ? run.writer : null, writing: false, run };
   return { writer: null, writing: false, run: null };
+}
+
+/** The checker's verdict, unless the page has seen a wrong entry that the checker could not. */
+function checkedAt(seen, time, run, live) {
+  if (seen.hello.verdict && time >= seen.last) return decode(seen.hello.verdict, "verdict");
+  if (run?.state !== "done") return null;
+  return live.valid === false && (run.valid === null || live.time > run.time) ? null : run;
 }
 
 function verdictAt(seen, time, run) {
   const chain = seen.chain(time);
-  const live = seen.at("verdict", time);
+  const latest = seen.at("verdict", time);
   if (run?.state === "starting") return { valid: null, starting: true };
-  let found = live?.time >= chain.time ? live : { valid: null };
-  if (seen.hello.verdict && time >= seen.last) found = { ...decode(seen.hello.verdict, "verdict"), checked: true };
-  else if (run?.state === "done" && !(found.valid === false && found.time > run.time))
-    found = { ...run, checked: true };
-  const { valid, number, text, checked } = found;
+  const live = latest?.time >= chain.time ? latest : { valid: null };
+  const checked = checkedAt(seen, time, run, live);
+  const { valid, number, text } = checked ?? live;
   const greatest = Math.max(...seen.regions.map((region) => seen.regionMark(region, time).greatest));
   const rivals = valid === false && number ? chain.numbered(number) : [];
   const forked = valid === false && (rivals.length > 1 || chain.rivals.some((event) => event.number === number));
   const unlinked = valid === false && !forked && chain.bad.some((event) => event.number === number);
-  return { valid, number, text, checked, greatest, forked, unlinked };
+  const renews = !seen.hello.saved && greatest > 0;
+  return { valid, number, text, checked: Boolean(checked), renews, greatest, forked, unlinked };
 }
 
 function serversAt(seen, time) {
@@ -59,7 +77,7 @@ function serversAt(seen, time) {
     // The order ends before the status of each server says why it is down
     const order = seen.until("did", time).findLast(({ given }) => given?.name === region);
     const destroyed = order?.name === "lose" && !order.error && order.time > time - STATUS_MS;
-    return databases(region).every(({ state, down }) => state === "lost" || (destroyed && down));
+    return databases(region).every(({ state, down }) => EMPTY.includes(state) || (destroyed && down));
   };
   const lost = seen.regions.filter(isLost);
   const voters = withRole("zookeeper");
@@ -67,6 +85,9 @@ function serversAt(seen, time) {
   const leader = seen.leader(time);
   return {
     lost,
+    emptied: withRole("primary")
+      .filter(({ region, state }) => EMPTY.includes(state) || lost.includes(region))
+      .map(({ region }) => region),
     primaries: withRole("primary").filter((server) => server.down),
     replicas: withRole("replica").filter((server) => server.down),
     rebuilding: all.filter(({ state }) => state === "rebuilding"),
@@ -96,7 +117,7 @@ export function ordersAt(seen, time) {
 
 /** The latest report of each region's clients, with what has changed recently. Empty if none reports. */
 function clientsAt(seen, time, run) {
-  if (!run || run.state === "starting" || run.state === "failed") return [];
+  if (!run || run.state === "starting") return [];
   const report = (region, when) => {
     const found = seen.at(`clients ${region}`, when);
     return found?.time >= seen.chain(time).time ? found : null;

@@ -108,7 +108,8 @@ export class Header {
     this.offered = key;
     if (this.tries.contains(document.activeElement)) view.element.focus({ preventScroll: true });
     const offer = ({ label, follow, orders }, index) => {
-      const press = () => {
+      const press = ({ detail }) => {
+        if (detail > 1) return; // the first click of the two may have put another button here
         if (follow) view.followOne();
         else for (const order of orders) view.order(order);
       };

@@ -19,7 +19,7 @@ function linkName(ways) {
 }
 
 const REPAIR_WORK = {
-  heal: "It opens all links and starts all stopped servers.",
+  heal: "It opens all links and starts all stopped servers that have their data.",
   start: "The server starts with the data on its disk.",
   resume: "The server continues where it was paused.",
   promote: "The replica becomes the primary of its region.",
@@ -177,8 +177,8 @@ function failed({ run }) {
   if (run?.state !== "failed") return null;
   return {
     state: "failed",
-    tone: "bad",
-    headline: `The run of ${run.writer} has failed`,
+    tone: "warn",
+    headline: `The run of ${run.writer} was interrupted`,
     why: [sentenceStart(run.text)],
     tries: [startWith(run.writer)],
   };
@@ -192,7 +192,7 @@ function stalled({ writing, writer, clients, run }) {
     tone: "warn",
     headline: "All servers answer, but no append succeeds",
     why: [error ? `The latest error: ${error}.` : "The clients still wait for their answers."],
-    tries: [startWith(writer === "locked" ? "causal" : writer)],
+    tries: [writer === "locked" ? startWith("causal") : { label: "Stop the run", orders: [{ do: "stop" }] }],
   };
 }
 
@@ -352,7 +352,7 @@ export function clientsSentence({ clients, writing }) {
 }
 
 /** The verdict on the chain: a word, a sentence, and the checker's explanation with its hashes. */
-export function verdictWords({ valid, number, text, checked, starting, greatest, forked, unlinked }) {
+export function verdictWords({ valid, number, text, checked, renews, starting, greatest, forked, unlinked }) {
   if (starting) return { tone: "unknown", word: "A new chain begins", sentence: "" };
   if (valid === false) {
     let sentence = checked ? "The checker found this after the run." : "";
@@ -362,7 +362,10 @@ export function verdictWords({ valid, number, text, checked, starting, greatest,
     return { tone: "invalid", word: number ? `Invalid: entry ${digits(number)}` : "Invalid", sentence, detail: text };
   }
   if (checked) {
-    const sentence = valid ? "The checker found no anomaly in the run." : "The checker cannot decide.";
+    const undecided = renews
+      ? "The checker decides once all regions answer and have caught up."
+      : "The checker cannot decide.";
+    const sentence = valid ? "The checker found no anomaly in the run." : undecided;
     return { tone: valid ? "valid" : "unknown", word: valid ? "Valid" : "Unknown", sentence, detail: text };
   }
   if (valid) {
@@ -387,8 +390,8 @@ export function runSentence({ run, writer, writing, clients }) {
     [sum(({ unknown }) => unknown), "with unknown outcome"],
     [!clients.length && run.failed, "failed"],
   ].flatMap(([count, what]) => (count ? [`, ${digits(count)} ${what}`] : []));
-  const phase = { starting: "starting …", judging: "checking …", failed: "failed" }[run.state];
-  const prefix = run.state === "done" ? "finished, " : run.ending ? "ending, " : "";
+  const phase = { starting: "starting …", judging: "checking …" }[run.state];
+  const prefix = { done: "finished, ", failed: "interrupted, " }[run.state] ?? (run.ending ? "ending, " : "");
   return `${run.writer}: ${phase ?? `${prefix}${counted(run.acknowledged, "append")} acknowledged${more.join("")}`}`;
 }
 
