@@ -6,9 +6,9 @@ import { CLIENT, offset, ZOOKEEPER } from "./journey.js";
 import { shapeOf } from "./shapes.js";
 
 /** The room for the names of the lines, and about that of one letter and one line of a label. */
-const LANE_NAMES_PX = 96;
-const LETTER_PX = 7.2;
-const LABEL_PX = 13;
+const LANE_NAMES_PX = 106;
+const LETTER_PX = 8.4;
+const LABEL_PX = 15;
 
 class Sheet {
   constructor(seen, journey, width, height) {
@@ -65,7 +65,7 @@ class Sheet {
     let lefts = [7, 20].flatMap((gap) => [this.x(time) + gap, this.x(time) - width - gap]);
     if (since) lefts = [this.x((since + time) / 2) - width / 2, this.x(since) - width, this.x(time) + 6];
     if (note) lefts = [this.right, LANE_NAMES_PX];
-    const places = (note ? [y + 4, y + 18] : [y - 9, y + 18, y + 4]).flatMap((baseline) =>
+    const places = (note ? [y + 4, y + 19] : [y - 9, y + 19, y + 4]).flatMap((baseline) =>
       lefts.map((left) => ({ left: clamp(left, LANE_NAMES_PX, this.right - width), baseline, width })),
     );
     const meet = (one, other) =>

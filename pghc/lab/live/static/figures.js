@@ -6,7 +6,7 @@ import { shapeOf, signOf } from "./shapes.js";
 import { digits } from "./words.js";
 
 const CHART_SECONDS = 60;
-const CHART_PX = 84;
+const CHART_PX = 96;
 /** The seconds between two shapes on a line. Each line has them at other times, since lines often coincide. */
 const SHAPE_SECONDS = 15;
 const DASHES = ["", "6 3", "2 3", "8 2 2 2", "1 2"];
@@ -61,12 +61,12 @@ export class Figures {
 
   #chart(title, series) {
     const room = this.curves.clientWidth;
-    const width = room < 560 ? room : (room - 24) / 2;
+    const width = room < 680 ? room : (room - 24) / 2;
     const peak = Math.max(...series.flat());
-    const base = CHART_PX - 16;
+    const base = CHART_PX - 18;
     const point = (value, index) => [
       (2 + (index / CHART_SECONDS) * (width - 4)).toFixed(1),
-      (base - (value / (peak || 1)) * (base - 20)).toFixed(1),
+      (base - (value / (peak || 1)) * (base - 22)).toFixed(1),
     ];
     const line = (values, index) =>
       html`<polyline stroke="${colourOf(this.seen, this.seen.regions[index])}" stroke-dasharray="${DASHES[index]}" points="${values.map(point).join(" ")}"/>`;

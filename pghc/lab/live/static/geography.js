@@ -24,11 +24,17 @@ export class Geography {
     return outlines.map((outline) => `M${outline.map(point).join(" ")}Z`).join("");
   }
 
+  distance(source, target) {
+    const [fromX, fromY] = this.places.get(source);
+    const [toX, toY] = this.places.get(target);
+    return Math.hypot(toX - fromX, toY - fromY);
+  }
+
   /** The control point of one direction. The two directions bend apart, and links that pass the north bend south. */
   #bend(source, target) {
     const [fromX, fromY] = this.places.get(source);
     const [toX, toY] = this.places.get(target);
-    const length = Math.hypot(toX - fromX, toY - fromY) || 1;
+    const length = this.distance(source, target) || 1;
     const arch = [source, target].includes(this.northmost) ? -0.06 * length : 0.05 * length;
     const apart = 18 / length;
     return [(fromX + toX) / 2 + (toY - fromY) * apart, (fromY + toY) / 2 - (toX - fromX) * apart + arch];
@@ -45,5 +51,11 @@ export class Geography {
     const to = this.places.get(target);
     const rest = 1 - share;
     return [0, 1].map((axis) => rest * rest * from[axis] + 2 * rest * share * bend[axis] + share * share * to[axis]);
+  }
+
+  /** The point between the two directions of a link, after this share of the way. */
+  between(one, other, share) {
+    const back = this.along(other, one, 1 - share);
+    return this.along(one, other, share).map((value, axis) => (value + back[axis]) / 2);
   }
 }

@@ -8,10 +8,17 @@ import { clientsWords } from "./sentences.js";
 import { shapeOf, signOf } from "./shapes.js";
 import { counted, digits } from "./words.js";
 
-/** On a narrower map, or with more regions, the cards stand below it. */
-const WIDE_PX = 800;
-const MOST_CARDS = 3;
+/** On a narrower map, or with more regions, a link's label has fewer words. */
+const WIDE_PX = 700;
+const FEW_REGIONS = 3;
+/** The places for a label along its link, the best first. */
+const SHARES = [0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74, 0.18, 0.82];
 const SIGNS = { stopped: "✕ ", lost: "✕ ", paused: "❙❙ ", unreachable: "? ", rebuilding: "⟳ " };
+
+/** The area that two boxes share. A box has its centre, its width and its height. */
+const overlap = (one, other) =>
+  Math.max((one.width + other.width) / 2 - Math.abs(one.x - other.x), 0) *
+  Math.max((one.height + other.height) / 2 - Math.abs(one.y - other.y), 0);
 
 export class WorldMap {
   constructor(view) {
@@ -29,6 +36,8 @@ export class WorldMap {
     const cards = h("div", { class: "cards" }, ...this.cards.map(({ element }) => element));
     const about = { class: "map", "aria-label": "Regions, their servers and the links between them" };
     this.element = h("section", about, this.globe, cards, ...this.labels);
+    this.crowded = seen.regions.length > FEW_REGIONS;
+    this.element.classList.toggle("crowded", this.crowded);
   }
 
   #choice(text, what, attributes) {
@@ -59,38 +68,20 @@ export class WorldMap {
   #layout() {
     const { seen } = this.view;
     const width = this.element.clientWidth;
-    this.narrow = width < WIDE_PX || seen.regions.length > MOST_CARDS;
-    this.element.classList.toggle("narrow", this.narrow);
     const height = this.globe.clientHeight;
-    const cardRoom = 16 + this.cards[0].element.offsetHeight;
-    const layout = `${width} ${height} ${cardRoom} ${palette()}`;
+    const layout = `${width} ${height} ${palette()}`;
     if (!width || layout === this.laidOut) return;
     this.laidOut = layout;
-    const cardWidth = clamp(width / 3.7, 256, 330);
-    const margin = this.narrow
-      ? { side: 40, top: 34, bottom: 44 }
-      : { side: cardWidth / 2 + 10, top: cardRoom, bottom: cardRoom };
-    const geography = new Geography(seen.hello.topology.regions, width, height, margin);
-    this.geography = geography;
-    this.flight.resize(geography, width, height);
+    this.labelled = null;
+    this.narrow = width < WIDE_PX || this.crowded;
+    const margin = { side: this.narrow ? 44 : width / 9, top: 20 + height / 14, bottom: 22 + height / 14 };
+    this.geography = new Geography(seen.hello.topology.regions, width, height, margin);
+    this.flight.resize(this.geography, width, height);
     this.#drawGround(width);
     for (const { name, element, sign } of this.cards) {
-      const [x, y] = geography.places.get(name);
-      const top = name === geography.northmost ? y - cardRoom + 4 : y + 12;
       fill(sign, signOf(seen, name));
       element.style.setProperty("--own", colourOf(seen, name));
-      element.style.setProperty("--place", `${top}px auto auto ${x - cardWidth / 2}px`);
-      element.style.setProperty("--width", `${cardWidth}px`);
     }
-    seen.pairs.forEach(([one, other], index) => {
-      const there = geography.along(one, other, 0.5);
-      const back = geography.along(other, one, 0.5);
-      const lower = [one, other].includes(geography.northmost) ? 0 : 10;
-      Object.assign(this.labels[index].style, {
-        left: `${(there[0] + back[0]) / 2}px`,
-        top: `${(there[1] + back[1]) / 2 + lower}px`,
-      });
-    });
   }
 
   #drawGround(width) {
@@ -99,13 +90,40 @@ export class WorldMap {
     const ways = seen.pairs.flatMap((pair) => [pair, pair.toReversed()]);
     const wires = ways.map(([source, target]) => html`<path class="wire" d="${geography.curve(source, target)}"/>`);
     const cities = [...geography.places].map(([name, [x, y]]) => {
-      const colour = colourOf(seen, name);
+      const half = 4.5 * name.length;
       const below = name === geography.northmost ? -12 : 22;
-      const town = html`<text class="town" x="${clamp(x, 34, width - 34)}" y="${y + below}" fill="${colour}">${name}</text>`;
-      return html`${shapeOf(seen, name, [x, y], 6)}${this.narrow ? town : ""}`;
+      return html`<g>${shapeOf(seen, name, [x, y], 6)}
+        <text class="town" x="${clamp(x, half, width - half)}" y="${y + below}" fill="${colourOf(seen, name)}">${name}</text></g>`;
     });
     fill(this.ground, html`<path class="coast" d="${geography.coast(seen.hello.coasts)}"/>${wires}${cities}`);
     this.wires = this.ground.querySelectorAll(".wire");
+  }
+
+  /** Put each label where it covers the least of the towns and the other labels. The shortest link chooses first. */
+  #placeLabels() {
+    const { geography, labels } = this;
+    const { pairs } = this.view.seen;
+    const labelled = labels.map((label) => label.textContent.length).join();
+    if (labelled === this.labelled) return;
+    this.labelled = labelled;
+    const taken = [...this.ground.querySelectorAll("g")].map((town) => {
+      const { x, y, width, height } = town.getBBox();
+      return { x: x + width / 2, y: y + height / 2, width, height };
+    });
+    const covered = (box) => taken.reduce((area, each) => area + overlap(box, each), 0);
+    const length = (index) => geography.distance(...pairs[index]);
+    for (const index of [...labels.keys()].sort((one, other) => length(one) - length(other))) {
+      const { offsetWidth: width, offsetHeight: height, style } = labels[index];
+      const places = [0, -0.6, 0.6].flatMap((lower) =>
+        SHARES.map((share) => {
+          const [x, y] = geography.between(...pairs[index], share);
+          return { x, y: y + lower * height, width: width + 2, height: height + 2 };
+        }),
+      );
+      const place = places.reduce((best, each) => (covered(each) < covered(best) ? each : best));
+      taken.push(place);
+      Object.assign(style, { left: `${place.x}px`, top: `${place.y}px` });
+    }
   }
 
   draw(facts, time) {
@@ -115,6 +133,7 @@ export class WorldMap {
     this.#layout(); // with the height of the filled cards
     if (!this.geography) return;
     for (const index of this.labels.keys()) this.#drawLink(index, time);
+    this.#placeLabels();
   }
 
   #drawServer({ name, region }, time) {
@@ -154,7 +173,7 @@ export class WorldMap {
     setText(count, facts.lost.includes(name) ? "lost" : has);
     const report = facts.writing && facts.clients.find(({ region }) => region === name);
     const idle = facts.writing || this.view.replay ? "" : "no run in progress";
-    setText(clients, report ? `clients: ${clientsWords(report)}` : idle);
+    setText(clients, report ? clientsWords(report) : idle);
     setAttribute(clients, "class", `clients ${report?.status && report.status !== "succeeded" ? "troubled" : ""}`);
     setAttribute(clients, "title", report?.error ? `The latest error: ${report.error}` : "");
   }
