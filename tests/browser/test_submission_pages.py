@@ -34,11 +34,20 @@ ANSWER = f"""<primary> keeps a List<int> while a<b and b>c. <b>So</b> $w<r$.
 ![pasted](attachment:image.svg) ![beside](my%20sketch.svg) ![lost](attachment:gone.png) ![out](/logout)
 
 <img width=9 src="https://example.org/sketch.png">
+
+| servers | readers |
+|---|---|
+| three | two |
+
+$$\\frac{{n}}{{2}} \\le w \\text{{ if a<b <img src=x onerror="{ran("text")}">}}$$
+
+Unfinished: $x^$. With a macro: $\\def\\q{{w}} \\q$.
 """
 OUTPUTS = [
     {"text/html": f"<script>{ran('output')}</script><table><tr><td>cell</td></tr></table>"},
     {"application/javascript": ran("output")},
     {"text/markdown": f'<img src=x onerror="{ran("output")}">'},
+    {"text/latex": r"$\sqrt{7}$"},
     {"image/svg+xml": picture("output")},
     {"image/png": "AAAA"},
 ]
@@ -87,7 +96,7 @@ def visit(chromium, served):
     client = served[1]
     origin = str(client.base_url).rstrip("/")
     context = chromium.new_context(extra_http_headers={"Authorization": client.headers["Authorization"]})
-    context.route(lambda url: not url.startswith((origin, "file:")), lambda route: route.abort())  # MathJax
+    context.route(lambda url: not url.startswith((origin, "file:")), lambda route: route.abort())
 
     def opened(address):
         page, said = context.new_page(), []
@@ -128,7 +137,7 @@ def test_a_submission_has_no_active_link_and_cannot_cover_or_imitate_the_page(sh
 
 def test_what_only_looks_like_html_stays_readable(shown):
     text = shown[0].inner_text("#notebook")
-    assert "<primary> keeps a List<int> while a<b and b>c. So $w<r$." in text
+    assert "<primary> keeps a List<int> while a<b and b>c. So" in text
     assert "Map<K, V>" in text
     assert "https://example.org/sketch.png" in text
 
@@ -140,6 +149,29 @@ def test_colours_tables_folds_and_pictures_still_show(shown):
     expect(page.locator("details", has_text="Inside")).to_have_count(1)
     for image in ("img[alt=pasted]", "img[alt=beside]", ".output_svg img"):
         assert page.locator(image).evaluate("image => image.naturalWidth") == 9
+
+
+def test_the_cells_of_a_table_stand_apart(shown):
+    cell = shown[0].get_by_role("cell", name="three", exact=True)
+    assert cell.evaluate("cell => parseFloat(getComputedStyle(cell).paddingRight)") >= 8
+    expect(cell).to_have_css("border-right-style", "solid")
+
+
+def test_formulas_show_without_a_script_from_the_web_and_a_faulty_one_shows_as_typed(shown):
+    page = shown[0]
+    assert page.locator("script[src*='//']").count() == 0
+    assert "w<r" in page.locator("math").all_text_contents()
+    above, below = (part.bounding_box() for part in page.locator("mfrac > *").all())
+    assert above["y"] + above["height"] <= below["y"]
+    expect(page.locator("math[display=block]")).to_contain_text("≤w if a<b <img")
+    expect(page.locator(".output_area msqrt")).to_have_text("7")
+    assert r"Unfinished: $x^$. With a macro: $\def\q{w} \q$." in page.inner_text("#notebook")
+
+
+def test_the_keys_of_the_page_for_marking_work_without_the_web(served, visit):
+    page, _ = visit(served[2])
+    expect(page.locator(".tabbable:focus")).to_have_count(1, timeout=60_000)
+    assert page.evaluate("formgrader.keyboard_manager !== undefined")
 
 
 def test_the_page_for_marking_still_takes_a_mark_and_knows_the_name(served, visit):

@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import unquote
 
 import nh3
-from jinja2 import pass_context
+from jinja2 import ChoiceLoader, DictLoader, pass_context
 from mistune import HTMLRenderer
 from mistune.plugins import import_plugin
 from nbconvert.filters import Highlight2HTML
@@ -28,6 +28,7 @@ from pygments.token import STANDARD_TYPES  # type: ignore[import-untyped]  # pyg
 from traitlets import Bool
 
 from pghc.course.marking.assignments import files_below
+from pghc.course.marking.formulas import MATH_ATTRIBUTES, MATH_TAGS, as_mathml
 
 _TAGS = nh3.ALLOWED_TAGS | {"font", "tfoot"}
 _NEED_NO_END = {"br", "hr", "img", "li", "td", "th", "tr"}
@@ -38,10 +39,10 @@ _STYLES = {
     *("border", "border-left", "padding", "padding-left", "min-width", "max-width"),
     *("overflow-wrap", "text-align", "vertical-align", "white-space"),
 }
-#: Those of highlighted code and of formulas. With others, a text could imitate Formgrader's controls.
-_CLASSES = {*STANDARD_TYPES.values(), "highlight", "tex2jax_ignore", "mathjax_ignore"}
+#: Those of highlighted code. With others, a text could imitate Formgrader's controls.
+_CLASSES = {*STANDARD_TYPES.values(), "highlight"}
 #: nbconvert escapes these, or shows them as images, or passes them through `_from_markdown`.
-_SHOWN_TYPES = ("text/plain", "text/latex", "text/markdown", "image/png", "image/jpeg", "image/svg+xml")
+_SHOWN_TYPES = ("text/plain", "text/markdown", "image/png", "image/jpeg", "image/svg+xml")
 _WEB = ("http://", "https://", "mailto:")
 #: The sanitizer would leave no trace of it, so it stays text.
 _WEB_PICTURE = re.compile(r"""<img\s[^<>]*?(?<=\s)src\s*=\s*["']?https?:""")
@@ -49,6 +50,18 @@ _WEB_PICTURE = re.compile(r"""<img\s[^<>]*?(?<=\s)src\s*=\s*["']?https?:""")
 _PLUGINS = ("strikethrough", "table", "url", "def_list")
 #: Formgrader's template prints these values without escaping them
 _NAMES = ("student", "first_name", "last_name", "notebook_path")
+#: In place of the template that loads MathJax from the web. nbgrader's pages also lack a style for tables
+_HEAD = """{% macro mathjax(url="") %}
+<style>
+.rendered_html table { margin: 0.5em 0; }
+.rendered_html :is(th, td) { padding: 0.3em 0.8em; border: 1px solid #ccc; vertical-align: top; }
+</style>
+<script>
+// Formgrader sets up its keys only if MathJax exists, and selects the first mark at MathJax's end
+var MathJax = { Hub: { Startup: { signal: { Interest: (listener) => setTimeout(listener, 0, "End") } } } };
+</script>
+{% endmacro %}"""
+_OWN_TEMPLATES = DictLoader({"mathjax.html.j2": _HEAD})
 
 
 class AsText(Preprocessor):
@@ -58,6 +71,8 @@ class AsText(Preprocessor):
 
     def preprocess(self, nb: NotebookNode, resources: dict[str, Any]) -> tuple[NotebookNode, dict[str, Any]]:
         exporter: Any = self.parent
+        if _OWN_TEMPLATES not in exporter.environment.loader.loaders:
+            exporter.environment.loader = ChoiceLoader([_OWN_TEMPLATES, exporter.environment.loader])
         exporter.register_filter("markdown2html", _from_markdown)
         exporter.register_filter("strip_files_prefix", lambda page: page)  # it would rewrite links after the sanitizer
         python = Highlight2HTML()  # type: ignore[no-untyped-call]  # nbconvert lacks this type
@@ -77,6 +92,8 @@ def _plain_cell(cell: NotebookNode, folder: Path) -> NotebookNode:
     for output in cell.get("outputs", []):
         if "data" in output:
             data = {kind: output.data[kind] for kind in _SHOWN_TYPES if kind in output.data}
+            if "text/latex" in output.data:
+                data.setdefault("text/markdown", output.data["text/latex"])
             if "text/html" in output.data:
                 data["text/html"] = _sanitized(output.data["text/html"], {}, folder)
             output.data, output.metadata = {"text/plain": "", **data}, {}
@@ -111,6 +128,15 @@ class _ReadableRenderer(IPythonRenderer):
     def block_html(self, markup: str) -> str:
         return f"{self.inline_html(markup)}\n"
 
+    def inline_math(self, body: str) -> str:
+        return as_mathml(body, "inline") or super().inline_math(body)
+
+    def block_math(self, body: str) -> str:
+        return as_mathml(body, "block") or super().block_math(body)
+
+    def latex_environment(self, name: str, body: str) -> str:
+        return as_mathml(rf"\begin{{{name}}}{body}\end{{{name}}}", "block") or super().latex_environment(name, body)
+
     def block_mermaidjs(self, code: str) -> str:
         return self.block_code(code)
 
@@ -124,8 +150,8 @@ class _ReadableRenderer(IPythonRenderer):
 def _sanitized(markup: str, attachments: Mapping[str, Mapping[str, str]], folder: Path) -> str:
     return nh3.clean(
         markup,
-        tags=_TAGS,
-        attributes=_ATTRIBUTES,
+        tags=_TAGS | MATH_TAGS,
+        attributes=_ATTRIBUTES | MATH_ATTRIBUTES,
         allowed_classes={"div": _CLASSES, "span": _CLASSES},
         filter_style_properties=_STYLES,
         url_schemes={"http", "https", "mailto", "data", "attachment"},

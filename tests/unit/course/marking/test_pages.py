@@ -41,3 +41,14 @@ def test_each_name_that_formgrader_prints_is_escaped(tmp_path):
     names = ["student", "first_name", "last_name", "notebook_path"]
     _, resources = exported(tmp_path, **dict.fromkeys(names, '"<b>'))
     assert {resources[name] for name in names} == {"&quot;&lt;b&gt;"}
+
+
+def test_a_formula_becomes_mathml_but_the_dollar_signs_of_code_stay(tmp_path):
+    page, _ = exported(tmp_path, new_markdown_cell(r"`select $1, $2` \begin{cases} a & b \end{cases}"))
+    assert "<code>select $1, $2</code>" in page
+    assert page.count("</mtd>") == 2
+
+
+def test_a_very_long_formula_stays_as_it_was_typed(tmp_path):
+    formula = f"${'a+' * 1_000}b$"
+    assert formula in exported(tmp_path, new_markdown_cell(formula))[0]
