@@ -167,6 +167,51 @@ def test_the_first_page_says_what_pghc_is_and_then_shows_a_recording(chromium: B
         until("the frame has grown", lambda: frame.locator("html").evaluate("(all) => all.scrollHeight <= innerHeight"))
 
 
+def test_after_back_the_buttons_name_the_recording_that_plays(chromium: Browser, base: str) -> None:
+    with chromium.new_context(reduced_motion="reduce") as context:
+        page = context.new_page()
+        page.goto(f"{base}search.html")
+        page.goto(base)
+        frame = page.frame_locator("#recording")
+
+        def plays_the_chosen_one() -> bool:
+            writer, fault = (button.input_value() for button in page.locator("#chooser :checked").all())
+            return page.frames[-1].url == f"{base}recordings/{writer}-{fault}.html"
+
+        for choice in ("causal", "a cut link"):
+            page.get_by_label(choice).check()
+            until("the choice plays", plays_the_chosen_one)
+            expect(frame.locator(".card")).to_have_count(3)
+        page.evaluate("history.back()")
+        expect(page).to_have_url(f"{base}search.html", timeout=60_000)
+        page.go_forward()
+        expect(page.get_by_label("a cut link")).to_be_checked()
+        until("the choice plays again", plays_the_chosen_one)
+
+
+@pytest.mark.parametrize(
+    ("theme", "ground", "region"), [("dark", "rgb(20, 22, 26)", "#5DB2EE"), ("light", "rgb(255, 255, 255)", "#0072B2")]
+)
+def test_the_recording_follows_the_sites_switch_for_dark_and_light(chromium, base, theme, ground, region):
+    with chromium.new_context(color_scheme="null") as context:  # an emulated scheme would overrule the frame's
+        page = context.new_page()
+        page.goto(base)
+        frame = page.frame_locator("#recording")
+        expect(frame.locator(".card")).to_have_count(3, timeout=60_000)
+        while page.locator("body").get_attribute("data-theme") != theme:
+            page.locator(".theme-toggle:visible").click()
+        expect(frame.locator(".pghc-live")).to_have_css("background-color", ground)
+        expect(frame.locator(".globe .shape").first).to_have_attribute("fill", region)
+
+
+def test_a_search_for_change_the_regions_leads_to_the_commands(chromium: Browser, base: str) -> None:
+    with chromium.new_context() as context:
+        page = context.new_page()
+        page.goto(f"{base}search.html?q=change+the+regions")
+        page.locator("ul.search a").first.click()
+        expect(page.locator("section:target")).to_contain_text("pghc down --purge pghc up --topology FILE")
+
+
 @pytest.mark.exhaustive("a further state of the page")
 def test_a_recording_plays_from_a_file_too(chromium: Browser, site: Path) -> None:
     page = chromium.new_page()
