@@ -13,7 +13,7 @@ const WIDE_PX = 700;
 const FEW_REGIONS = 3;
 /** The places for a label along its link, the best first. */
 const SHARES = [0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74, 0.18, 0.82];
-const SIGNS = { stopped: "✕ ", lost: "✕ ", paused: "❙❙ ", unreachable: "? ", rebuilding: "⟳ " };
+const SIGNS = { stopped: "✕ ", paused: "❙❙ ", unreachable: "? ", rebuilding: "⟳ " };
 
 /** The area that two boxes share. A box has its centre, its width and its height. */
 const overlap = (one, other) =>

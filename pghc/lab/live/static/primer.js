@@ -27,7 +27,7 @@ const MORE_KEYS = [
   ["", "slow", "a slowed link"],
   ["", "cut", "a cut link; an arrow shows the direction if only one is cut"],
   ["●■▲", "", "an entry has just been inserted or has arrived"],
-  ["✕", "", "on a server: stopped, or lost with its data"],
+  ["✕", "", "on a server: stopped"],
   ["❙❙", "", "paused"],
   ["?", "", "on a server: does not answer. On an entry: the page has not read it in this region."],
   ["!", "", "a ZooKeeper server without contact to a majority"],
