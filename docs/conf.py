@@ -38,6 +38,7 @@ suppress_warnings = ["mystnb.mime_priority", "misc.highlighting_failure"]  # cel
 html_theme = "furo"
 html_static_path = ["_static"]
 html_css_files = ["site.css"]
+html_search_scorer = str(Path(__file__).parent / "_static/scorer.js")
 html_show_sphinx = True
 html_show_copyright = False
 html_copy_source = False
