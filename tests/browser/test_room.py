@@ -61,9 +61,10 @@ FLAWS = """([parts, smallest, inWindow]) => {
 
 
 @pytest.fixture(scope="module")
-def three_regions(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Address]:
+def three_regions(tab: Page, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Address]:
     with serving(show.Show(hello(Embedded(tmp_path_factory.mktemp("none"))), Stream())) as address:
         yield address
+        tab.goto("about:blank")  # or else the page complains that its server has ended
 
 
 def shown_live(tab: Page, address: Address, name: str) -> Played:
