@@ -138,6 +138,14 @@ def test_faults_are_drawn_and_repair_all_ends_them(page: Page, cluster: Embedded
     until("every server answers", lambda: cluster.status().healthy, SECONDS)
 
 
+def test_a_link_with_jitter_shows_a_range_until_it_is_repaired(page: Page, cluster: Embedded) -> None:
+    label = page.locator('[data-link="us-east eu-west"]')
+    cluster.set_link("us-east", "eu-west", jitter_ms=30)
+    expect(label).to_have_text("80\N{EN DASH}110 ms round trip")
+    page.click('aside [data-do="heal"]')
+    expect(label).to_have_text("80 ms round trip")
+
+
 @pytest.mark.exhaustive("a further state of the live page")
 def test_the_keyboard_alone_breaks_causality_and_cuts_a_link(page: Page) -> None:
     def tab_to(selector: str, within: int = 60) -> None:

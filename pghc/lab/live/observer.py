@@ -28,6 +28,7 @@ from pghc.app.postgres.store import CHANNEL
 from pghc.app.zookeeper.client import LOST
 from pghc.app.zookeeper.log import Log
 from pghc.cluster.interface import Backend, CanPartition
+from pghc.cluster.links import LinkStatus
 from pghc.core.chain import ROOT, Row, link
 from pghc.errors import PghcError
 from pghc.host.postgres_connections import BoundedConnection
@@ -105,7 +106,7 @@ class Observer:
         self._states: dict[str, tuple[str, str]] = {}
         self._losses: Counter[str] = Counter()  # by server, it grows whenever its data is seen to be gone
         self._primaries: dict[str, str] = {}
-        self._links: dict[tuple[str, str], tuple[float, str]] = {}
+        self._links: dict[tuple[str, str], LinkStatus] = {}
         self._ends: dict[str, tuple[int, int, int]] = {}  # by region: its chain, watermark and greatest entry
         self._holders: list[Holder] = []
         self._stop = threading.Event()
@@ -222,7 +223,7 @@ class Observer:
                 topology.names,
                 primaries={region: down[node] for region, node in self._primaries.items() if node in down},
                 voters={region.name for region in topology.regions if region.zookeeper in down},
-                cuts={pair for pair, (_, state) in self._links.items() if state != "open"},
+                cuts={pair for pair, link in self._links.items() if link.state != "open"},
             )
 
     @property
@@ -328,12 +329,11 @@ class Observer:
             self._ordered.clear()
             with suppress(PghcError):
                 for at in self.backend.links():
-                    if self._links.get((at.source, at.target)) != (at.delay_ms, at.state):
+                    if self._links.get((at.source, at.target)) != at:
                         with self._lock:
-                            self._links[at.source, at.target] = at.delay_ms, at.state
-                        self.stream.put(
-                            make("link", source=at.source, target=at.target, delay=at.delay_ms, state=at.state)
-                        )
+                            self._links[at.source, at.target] = at
+                        now = {"delay": at.delay_ms, "jitter": at.jitter_ms, "state": at.state}
+                        self.stream.put(make("link", None, source=at.source, target=at.target, **now))
             self._ordered.wait(WAN)
 
     def _watch_status(self) -> None:

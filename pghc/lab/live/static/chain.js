@@ -6,8 +6,8 @@ import { above } from "./seen.js";
 import { shapeOf } from "./shapes.js";
 import { digits } from "./words.js";
 
-const NAMES_PX = 90;
-const CELL_PX = 62;
+const NAMES_PX = 100;
+const CELL_PX = 68;
 const ROW_PX = 38;
 /** A row's time is that of its insert. Its commit makes it visible at most this much later. */
 const COMMIT_MS = 1000;
@@ -177,7 +177,7 @@ export class Lanes {
       <title>entry ${number} of ${entry.node}, hash ${entry.hash}</title>
       <rect x="${x}" y="${y}" width="${CELL_PX - 10}" height="${ROW_PX - 5}" rx="5"/>
       ${shapeOf(seen, entry.by, [x + 2, y + 2], 4.5)}
-      <text x="${middle}" y="${y + 14}">${wrong ? "✕ " : ""}${digits(number)}</text>
-      <text class="hash" x="${middle}" y="${y + 27}">${hash}</text></g>`;
+      <text x="${middle}" y="${y + 15}">${wrong ? "✕ " : ""}${digits(number)}</text>
+      <text class="hash" x="${middle}" y="${y + 29}">${hash}</text></g>`;
   }
 }

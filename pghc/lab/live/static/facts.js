@@ -163,6 +163,6 @@ export function factsAt(seen, time) {
 /** Would "Repair all" change anything? */
 export function isDamaged(seen, time) {
   const ways = seen.pairs.flatMap(([one, other]) => [seen.link(one, other, time), seen.link(other, one, time)]);
-  const changed = ({ open, delay, usual }) => !open || (delay !== null && delay !== usual);
+  const changed = ({ open, delay, jitter, usual }) => !open || jitter > 0 || (delay !== null && delay !== usual);
   return ways.some(changed) || seen.servers.some(({ name }) => (seen.state(name, time) ?? "running") !== "running");
 }

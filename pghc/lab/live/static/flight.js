@@ -19,7 +19,7 @@ export class Flight {
   }
 
   resize(geography, width, height) {
-    const scale = devicePixelRatio || 1;
+    const scale = (devicePixelRatio || 1) * (this.canvas.currentCSSZoom ?? 1);
     this.geography = geography;
     this.canvas.width = width * scale;
     this.canvas.height = height * scale;

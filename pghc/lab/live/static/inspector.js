@@ -88,9 +88,10 @@ export class Inspector {
     const { element } = this;
     const anchor = this.anchor.getBoundingClientRect();
     const map = element.parentElement.getBoundingClientRect();
-    const left = anchor.left + anchor.width / 2 - map.left - element.offsetWidth / 2;
-    element.style.left = `${clamp(left, 0, map.width - element.offsetWidth)}px`;
-    element.style.top = `${anchor.bottom - map.top + 6}px`;
+    const zoom = map.width / element.parentElement.offsetWidth;
+    const left = (anchor.left + anchor.width / 2 - map.left) / zoom - element.offsetWidth / 2;
+    element.style.left = `${clamp(left, 0, map.width / zoom - element.offsetWidth)}px`;
+    element.style.top = `${(anchor.bottom - map.top) / zoom + 6}px`;
   }
 
   #state(server) {

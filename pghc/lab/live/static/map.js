@@ -187,10 +187,9 @@ export class WorldMap {
     const cut = ways.filter(({ open }) => !open);
     const slow = ways.some((way) => way.slow);
     const trip = ways[0].delay === null ? seen.at(`trip ${one}>${other}`, time)?.took : ways[0].delay + ways[1].delay;
-    let text =
-      trip === undefined
-        ? ""
-        : `${slow ? "slow: " : ""}${digits(Math.round(trip))} ms${this.narrow ? "" : " round trip"}`;
+    const jitter = ways[0].jitter + ways[1].jitter;
+    const span = (jitter ? [trip, trip + jitter] : [trip]).map((ms) => digits(Math.round(ms))).join("–");
+    let text = trip === undefined ? "" : `${slow ? "slow: " : ""}${span} ms${this.narrow ? "" : " round trip"}`;
     if (cut.length) {
       const x = (region) => this.geography.places.get(region)[0];
       text = cut.length === 2 ? "✂ cut" : `✂ ${x(cut[0].source) < x(cut[0].target) ? "→" : "←"} cut`;

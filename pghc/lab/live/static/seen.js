@@ -273,9 +273,9 @@ export class Seen {
 
   /** One direction of a link: `delay` is null if unknown, and `slow` compares it with the topology's. */
   link(source, target, time) {
-    const { delay = null, state = "open" } = this.at(`link ${source}>${target}`, time) ?? {};
+    const { delay = null, jitter = 0, state = "open" } = this.at(`link ${source}>${target}`, time) ?? {};
     const usual = this.hello.topology.delays_ms[`${source} -> ${target}`];
-    return { source, target, delay, usual, open: state === "open", slow: delay > usual };
+    return { source, target, delay, jitter, usual, open: state === "open", slow: delay > usual };
   }
 
   /** How far a database has come in the chain of this time. `complete` is null if the history does not say. */
