@@ -32,12 +32,12 @@ class Evidence:
 
     def __init__(self, regions: Sequence[str]) -> None:
         self._regions = tuple(regions)
-        self.chain = -1
-        self._begin(-1, float("-inf"))
+        self._latest = float("-inf")
+        self._begin(-1)
 
-    def _begin(self, chain: int, now: float) -> None:
+    def _begin(self, chain: int) -> None:
         """Forget all conclusions, and start collecting evidence for ``chain``."""
-        self.chain, self._since = chain, now
+        self.chain = chain
         self._places: dict[int, dict[str, Row]] = {}
         self._verified = dict.fromkeys(self._regions, 0)
         self._agreed = 0
@@ -61,10 +61,11 @@ class Evidence:
         events: list[Event] = []
         if chain < self.chain:  # this region still has the old chain
             return events
+        # The page sorts events by time, but a region that was read first may be reported last
+        now = self._latest = max(now, self._latest)
         if chain > self.chain:
-            self._begin(chain, now)
+            self._begin(chain)
             events.append(make("chain", now, position=chain))
-        now = max(now, self._since)  # no event of a chain is older than the chain
         for row in rows:
             place = self._places.setdefault(row.zk_id, {})
             place[region] = row
