@@ -48,7 +48,7 @@ export function writerAt(seen, time) {
 function checkedAt(seen, time, run, live) {
   if (seen.hello.verdict && time >= seen.last) return decode(seen.hello.verdict, "verdict");
   if (run?.state !== "done") return null;
-  return live.valid === false && (run.valid === null || live.time > run.time) ? null : run;
+  return live.valid === false && (run.valid !== false || live.time > run.time) ? null : run;
 }
 
 function verdictAt(seen, time, run) {
