@@ -61,6 +61,7 @@ PAGES = 16
 #: search for the first gap continues in the table: from the cursor, or from the last mark if that is of the same chain.
 _MARK = f"""
     select c.chain, coalesce(gap.after, t.top), t.top, pg_relation_size('pghc.request') / 8192,
+           pg_stat_get_tuples_updated('public.chain'::regclass) + pg_stat_get_tuples_deleted('public.chain'::regclass),
            1000 * extract(epoch from clock_timestamp())::float, pg_is_in_recovery()
     from (select chain, greatest(zk_id, case chain when %s then %s else 0 end) as known from pghc.cursor) c
     cross join (select coalesce(max(zk_id), 0) as top from public.chain) t
@@ -86,6 +87,7 @@ class _Seen(NamedTuple):
     mark: int = 0
     top: int = 0
     pages: int = 0
+    edits: int = 0  # updated and deleted rows, by statistics that may be ten seconds late
 
 
 def _read_mark(connection: BoundedConnection, before: _Seen) -> tuple[_Seen, float, bool]:
@@ -375,7 +377,8 @@ class _PrimaryWatcher:
     def __init__(self, observer: Observer, view: View, evidence: Evidence) -> None:
         self._evidence = evidence
         self._observer, self._view, self._node = observer, view, view.primary()
-        self._seen, self._verified, self._answered = _Seen(), 0, (0, 0)
+        self._seen, self._verified = _Seen(), 0
+        self._answered = 0, 0, 0  # the wanted numbers that were read, and the greatest entry among them by then
         self._copy = self._node, 0  # the server that was read, and its `Observer.losses` by then
         self._missing: list[int] = []
         self._hashes: dict[int, str] = {0: ROOT}  # hashes and nodes of the newest rows
@@ -395,8 +398,13 @@ class _PrimaryWatcher:
                     seen = _Seen()
                     while not observer.stopped:
                         observer.state(self._node, "running")  # each time, as for a replica
-                        seen, now, _ = _read_mark(connection, seen)
-                        self._report_changes(connection, seen, now, log)
+                        before = seen
+                        seen, now, _ = _read_mark(connection, before)
+                        is_shorter = seen.chain == before.chain and seen.top < before.top
+                        # A crash resets the statistics, so a new connection checks everything again, too
+                        if (seen.chain, seen.edits) != (before.chain, before.edits) or is_shorter:
+                            self._forget_links()
+                        self._report_changes(connection, seen, now, log, is_shorter=is_shorter)
                         if not observer.wait(NEWS):
                             list(connection.notifies(timeout=0.45, stop_after=1))
             except psycopg.Error as error:
@@ -408,17 +416,24 @@ class _PrimaryWatcher:
         """Read the chain anew after a promotion or a rebuild, because this copy may have other rows."""
         copy = self._node, self._observer.losses(self._node)
         if copy != self._copy:
-            self._copy, self._seen, self._answered = copy, _Seen(), (0, 0)
+            self._copy, self._seen = copy, _Seen()
 
-    def _report_changes(self, connection: BoundedConnection, seen: _Seen, now: float, log: int) -> None:
-        chain, mark, top, _ = seen
+    def _forget_links(self) -> None:
+        """Verify the chain from its first entry, because rows that were verified may have changed."""
+        self._verified, self._broken, self._answered = 0, False, (0, 0, 0)
+        self._hashes, self._nodes = {0: ROOT}, {}
+
+    def _report_changes(
+        self, connection: BoundedConnection, seen: _Seen, now: float, log: int, *, is_shorter: bool
+    ) -> None:
+        chain, mark, top, *_ = seen
         if begun := chain != self._seen.chain:  # of a chain that existed before, the newest rows are enough
             start = max(top - 30, 0) if self._seen.chain < 0 else 0
-            self._seen, self._verified, self._broken = _Seen(chain, start, start, 0), 0, False
-            self._missing, self._hashes, self._nodes = [], {0: ROOT}, {}
+            self._seen, self._missing = _Seen(chain, start, start), []
         before, wanted = self._seen, self._observer.wanted or (0, 0)
-        rows = [self._row_event(row, now, log) for row in self._read_new_rows(connection, seen, wanted)]
-        self._answered = wanted if top >= wanted[1] else (0, 0)
+        answer = *wanted, min(top, wanted[1])
+        found = self._read_new_rows(connection, seen, wanted if answer != self._answered else (0, -1))
+        rows, self._answered = [self._row_event(row, now, log) for row in found], answer
         if not (begun or rows or seen != before or (self._verified < mark and not self._broken)):
             return
         have = {field(row, "number") for row in rows}
@@ -427,6 +442,8 @@ class _PrimaryWatcher:
         self._seen = seen
         breaks = list(self._find_broken_links(rows, now))
         broken = self._recompute(connection, mark)
+        if is_shorter and not broken:
+            broken = top + 1, f"{self._view.region}: entry {top + 1} and all later ones have been deleted"
         digest = self._hashes.get(mark, "")[:8]
         event = make("at", now, server=self._node, complete=mark, greatest=top, chain=chain, hash=digest)
         self._observer.tell(self._view.region, event, rows, self._verified, broken, chain)
@@ -437,7 +454,6 @@ class _PrimaryWatcher:
         before = self._seen
         compared = {seen.mark, self._evidence.common}
         some = [*(n for n in compared if n <= seen.mark and n not in self._hashes), *self._missing]
-        wanted = wanted if wanted != self._answered else (0, -1)
         if not some and seen.top == before.top and wanted[1] <= 0:
             return []
         every = stride(seen.top - before.top) if before.pages else 1
