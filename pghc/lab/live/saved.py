@@ -33,6 +33,7 @@ from pghc.host.output_files import check_writable, replacing
 from pghc.host.wording import listed
 from pghc.lab.live.control import coasts, hello
 from pghc.lab.live.events import Event, Stream, field, make
+from pghc.lab.runs.second_verdict import replace_finals
 from pghc.topology import View
 
 KEY = b'"live":'
@@ -46,7 +47,7 @@ FORMAT = 2
 
 
 def save(backend: Backend, stream: Stream, run: Path | None, path: Path) -> str:
-    """Write ``stream`` to ``path``, together with the history of ``run`` or, without a run, the present chains.
+    """Write ``stream`` to ``path``, together with the history of ``run``, the present chains, or parts of both.
 
     Returns a warning if the file lacks the chain of a region, and otherwise an empty string. Raises `BadInput` if
     ``path`` holds anything but an unchanged history that PGHC has written there.
@@ -54,10 +55,8 @@ def save(backend: Backend, stream: Stream, run: Path | None, path: Path) -> str:
     check_writable(path, "history")
     _, events = stream.since(0)
     with tempfile.TemporaryDirectory(prefix="pghc-live-") as place:
-        if run is None or not run.exists() or _broke_after_run(events):  # later runs delete old histories
-            with Recorder(run := Path(place) / "chains.jsonl") as recorder:
-                _record(backend, recorder)
-        lines = [line for _, line in json_files.lines(run)]
+        chosen = _choose_history(backend, run, decode(b"[" + events + b"]"), Path(place))
+        lines = [line for _, line in json_files.lines(chosen)]
     view = {"hello": hello(backend) | {"sayings": {}, "format": FORMAT}, "saved": time.strftime("%Y-%m-%d %H:%M:%S")}
     live = b'{"view":' + encode(view) + b',"events":[' + events + b"]}"
     with replacing(path, "history") as new, open_file(new) as out:
@@ -66,12 +65,22 @@ def save(backend: Backend, stream: Stream, run: Path | None, path: Path) -> str:
     return _warning(lines)
 
 
-def _broke_after_run(events: bytes) -> bool:
-    """Whether the last run was valid, but the chain no longer is. The run's history would hide that."""
-    found = decode(b"[" + events + b"]")
-    runs = [field(each, "valid") for each in found if each["k"] == "run" and field(each, "state") == "done"]
-    verdicts = [field(each, "valid") for each in found if each["k"] == "verdict"]
-    return bool(runs) and runs[-1] is not False and verdicts[-1:] == [False]
+def _choose_history(backend: Backend, run: Path | None, events: Iterable[Event], place: Path) -> Path:
+    """The history of ``run`` or, if the present chains have a worse verdict, a history of them in ``place``."""
+    chains, whole = place / "chains.jsonl", place / "whole.jsonl"
+    if run is None or not run.exists():  # later runs delete old histories
+        _record(backend, chains)
+        return chains
+    ends = [each for each in events if each["k"] == "run" and field(each, "state") == "done"]
+    if not ends or field(ends[-1], "valid") is False:
+        return run
+    chain = _record(backend, chains)
+    if chain and chain != field(ends[-1], "chain"):  # the page has not seen the new chain yet
+        return chains
+    if field(ends[-1], "valid") is None:  # the log may still supply acknowledged entries, so they are not compared
+        return chains if check_history(history.read_history(chains)).valid is False else run
+    replace_finals(run, chains, whole)
+    return run if check_history(history.read_history(whole)).valid else whole
 
 
 def _warning(lines: Iterable[bytes]) -> str:
@@ -95,8 +104,8 @@ class _Probe(NamedTuple):
     greatest: int
 
 
-def _record(backend: Backend, recorder: Recorder) -> None:
-    """Record the chain of each region, or why it could not be read.
+def _record(backend: Backend, path: Path) -> int:
+    """Record the chain of each region, or why it could not be read. Returns the chain's log position, or else 0.
 
     Clients may be writing, and the regions are not read at the same instant. So only entries up to a number that
     existed before are recorded. A later one could lack its predecessor in all snapshots, which would look like a loss.
@@ -129,9 +138,11 @@ def _record(backend: Backend, recorder: Recorder) -> None:
         except (PghcError, psycopg.Error) as error:
             recorder.unreadable(view.region, node, error, alone=False)
 
-    probes = [each for each in in_parallel_to_end(probe, backend.topology.names) if each]
-    chain, greatest = max(((each.chain, each.greatest) for each in probes), default=(0, 0))
-    in_parallel_to_end(read, [each.view for each in probes])
+    with Recorder(path) as recorder:
+        probes = [each for each in in_parallel_to_end(probe, backend.topology.names) if each]
+        chain, greatest = max(((each.chain, each.greatest) for each in probes), default=(0, 0))
+        in_parallel_to_end(read, [each.view for each in probes])
+    return chain
 
 
 def load_saved(path: Path) -> tuple[dict[str, Any], Stream]:

@@ -29,9 +29,7 @@ def judge_again(backend: Backend, run: Run, patience: float) -> Run | None:
     with tempfile.TemporaryDirectory(prefix="pghc-run-", dir=run.path.parent) as place:
         finals, whole = Path(place, "final.jsonl"), Path(place, "whole.jsonl")
         record_finals(finals, views, {}, alone=False)  # since the run has ended, other programs may append
-        with whole.open("wb") as out:
-            out.writelines(line for _, line in json_files.lines(run.path) if history.parse(line).type != "final")
-            out.writelines(line for _, line in json_files.lines(finals))
+        replace_finals(run.path, finals, whole)
         verdict = replace(run, path=whole).verdict
         if verdict.valid is None or ("lost" in verdict.counts and _is_behind_the_log(views[0])):
             return None
@@ -40,6 +38,13 @@ def judge_again(backend: Backend, run: Run, patience: float) -> Run | None:
         require_chain(views, settled, run.chain)
         whole.replace(run.path)
     return replace(run, behind={})
+
+
+def replace_finals(source: Path, finals: Path, target: Path) -> None:
+    """Write the history ``source`` to ``target``, with the lines of ``finals`` in place of its own finals."""
+    with target.open("wb") as out:
+        out.writelines(line for _, line in json_files.lines(source) if history.parse(line).type != "final")
+        out.writelines(line for _, line in json_files.lines(finals))
 
 
 def _is_behind_the_log(view: View) -> bool:
