@@ -10,12 +10,13 @@ import networkx as nx
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
+from matplotlib.transforms import ScaledTranslation
 
 from pghc.app.histories.verdict import count, counted
 from pghc.core.chain import ROOT, Row, link
 from pghc.lab.plots.base import Plot, Position, arrow, bare, check_count, key, legend_below
 from pghc.lab.plots.colours import COLOURS, INK, MARKERS, RED
-from pghc.lab.plots.labels import BELOW, label
+from pghc.lab.plots.labels import BELOW, label, points
 
 #: How many earlier entries are tried as an entry's predecessor. Each try costs a hash.
 _LOOK_BACK = 64
@@ -101,7 +102,10 @@ def _draw_entry(axes: Axes, entry: _Entry) -> None:
         markeredgewidth=edge_width,
         zorder=3,
     )
-    label(axes, entry.row.hash[:4], entry.at, BELOW, colour=RED if entry.is_wrong else INK, family="monospace")
+    # From the mark's centre, a place beside it is as near as one below, and the hash would stand between two entries
+    lower = axes.transData + ScaledTranslation(0, -points(4) / 72, axes.figure.dpi_scale_trans)
+    ink = RED if entry.is_wrong else INK
+    label(axes, entry.row.hash[:4], entry.at, BELOW, colour=ink, family="monospace", xycoords=lower)
 
 
 def _draw_legend(plot: Plot, tree: _Tree) -> None:

@@ -54,7 +54,8 @@ def _versions(text: str, letters: int) -> list[str]:
     parts = cut_off(text, LONGEST_LABEL).splitlines()
     lines = [line for part in parts for line in wrap(part, letters, break_on_hyphens=False)] or [""]
     counts = range(min(len(lines), _MOST_LINES), 0, -1)
-    return ["\n".join(lines[:count]) + ("…" if count < len(lines) else "") for count in counts]
+    starts = {count: "\n".join(lines[:count]) for count in counts}
+    return [start if count == len(lines) else f"{start.rstrip('…')}…" for count, start in starts.items()]
 
 
 def write(axes: Axes, text: str, at: Point, offset: Point, size: float = TEXT, colour: str = INK, **style: Any) -> None:
