@@ -17,7 +17,7 @@ from pghc.course.raft.moments import RaftDelivery, RoleChange
 from pghc.lab import plots
 from pghc.lab.election import Given, Observation
 from pghc.lab.plots import Message, Plot
-from pghc.lab.plots.base import arrow
+from pghc.lab.plots.base import arrow, shade
 from pghc.lab.plots.deliveries import deliveries
 from pghc.lab.plots.elections import sequence
 from pghc.lab.plots.labels import ABOVE, BELOW, label, write
@@ -90,6 +90,30 @@ def test_a_long_label_is_cut_off_only_as_far_as_its_room_demands():
         return axes.texts[0].get_text()
 
     assert [shown(4), shown(1.2)] == ["one\ntwo\nthree…", "one…"]
+
+
+def test_a_label_at_the_edge_stays_in_its_panel():
+    plot, axes = panel()
+    label(axes, "text", (10, 10), ABOVE)
+    assert collisions(plot) == hidden(plot) == []
+    assert axes.bbox.contains(*Text.get_window_extent(axes.texts[0]).max)
+
+
+def test_a_label_may_lie_on_a_shaded_band():
+    plot, axes = panel()
+    shade(axes, [(0, 10, "the fault")])
+    assert collisions(plot) == hidden(plot) == []
+
+
+def test_the_pointer_of_a_label_crosses_no_text():
+    plot, axes = panel()
+    axes.plot(5, 5, "o", markersize=40)
+    write(axes, "in the way", (5, 5), (0, 6), ha="center")
+    label(axes, "text", (5, 5), ABOVE)
+    collisions(plot)
+    fixed, moved = axes.texts
+    assert moved.arrow_patch.get_visible()
+    assert not moved.arrow_patch.get_window_extent().overlaps(fixed.get_window_extent())
 
 
 def with_regions(count):

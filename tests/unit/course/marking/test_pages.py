@@ -52,3 +52,12 @@ def test_a_formula_becomes_mathml_but_the_dollar_signs_of_code_stay(tmp_path):
 def test_a_very_long_formula_stays_as_it_was_typed(tmp_path):
     formula = f"${'a+' * 1_000}b$"
     assert formula in exported(tmp_path, new_markdown_cell(formula))[0]
+
+
+def test_a_formula_with_a_macro_stays_as_it_was_typed(tmp_path):
+    formula = r"$\def\q{w} \q$"
+    assert formula in exported(tmp_path, new_markdown_cell(formula))[0]
+
+
+def test_a_formula_shows_its_symbols_and_not_their_codes(tmp_path):
+    assert "<mo>≤</mo>" in exported(tmp_path, new_markdown_cell(r"$a \le b$"))[0]

@@ -310,6 +310,31 @@ def test_a_save_does_not_take_the_history_of_a_valid_run_if_the_chain_was_broken
     assert check_history(read_history(path)).valid is None
 
 
+def test_a_save_takes_the_history_of_an_invalid_run(tmp_path: Path) -> None:
+    with Recorder(run := tmp_path / "run.jsonl") as recorder:
+        for region in REGIONS:
+            recorder.final(region, f"{region}-primary", extend(None, [f"{region}-primary"]))
+    (stream := Stream()).put(make("run", state="done", valid=False), make("verdict", valid=False, number=1))
+    save(Embedded(tmp_path / "none"), stream, run, path := tmp_path / "h.jsonl")
+    assert check_history(read_history(path)).valid is False
+
+
+def test_a_replay_ends_with_the_anomaly_in_its_history_although_the_page_saw_none(tmp_path: Path) -> None:
+    with Recorder(run := tmp_path / "run.jsonl") as recorder:
+        for region in REGIONS:
+            recorder.final(region, f"{region}-primary", extend(None, [f"{region}-primary"]))
+    (stream := Stream()).put(make("verdict", valid=True, number=1))
+    save(Embedded(tmp_path / "none"), stream, run, path := tmp_path / "h.jsonl")
+    assert load_saved(path)[0]["verdict"]["v"] is False
+
+
+def test_a_save_names_a_region_whose_chain_breaks_off(tmp_path: Path) -> None:
+    with Recorder(run := tmp_path / "run.jsonl") as recorder:
+        recorder.final("us-east", "us-east-primary", CHAIN, [("request", 1)])
+    run.write_bytes(b"".join(run.read_bytes().splitlines(keepends=True)[:-1]))
+    assert "the chain of us-east could not" in save(Embedded(tmp_path / "none"), Stream(), run, tmp_path / "h.jsonl")
+
+
 def test_old_histories_of_runs_are_deleted_but_no_file_that_the_user_put_beside_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

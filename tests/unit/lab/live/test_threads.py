@@ -14,6 +14,7 @@ from unittest.mock import Mock, patch
 
 import pytest
 
+from pghc.cluster.interface import NodeStatus
 from pghc.cluster.topology_files import load
 from pghc.errors import BadInput, ClusterError
 from pghc.lab.live.control import Control
@@ -90,6 +91,32 @@ def test_what_is_asked_last_of_a_link_is_what_holds() -> None:
     asked.close()
 
 
+def test_a_link_that_is_cut_mended_and_cut_again_stays_cut_although_the_first_cut_was_still_under_way() -> None:
+    backend, may_end = Links(), threading.Event()
+    backend.set_link = Mock(side_effect=lambda *_, **__: may_end.wait(60))
+    with closing(control(backend)) as asked:
+        for order in ("partition", "mend", "partition"):
+            asked.do({"do": order, "source": REGIONS[0], "target": REGIONS[1]})
+        may_end.set()
+        until("all are done", lambda: backend.set_link.call_count == 6)
+    assert backend.set_link.call_args.kwargs["state"] == "cut"
+
+
+def test_a_repair_names_each_server_whose_data_stays_lost_or_its_region_if_no_database_there_has_any() -> None:
+    nodes = [
+        NodeStatus(node.name, node.region, node.role, "running", accessible=True, lack="no data" if is_lost else "")
+        for node in load().nodes
+        for is_lost in [node.name == "eu-west-replica-1" or node.region == "ap-south"]
+    ]
+    backend = SimpleNamespace(topology=load(), **{name: Mock() for name in ("up", "lose", "promote", "rebuild")})
+    backend.status = lambda: Mock(nodes=nodes)
+    stream = Stream()
+    with closing(Control(backend, stream, Mock())) as asked:
+        asked.do({"do": "heal"})
+        until("the order has ended", lambda: stream.last == 2)
+    assert b"data of eu-west-replica-1 and ap-south is still lost" in stream.since(0)[1]
+
+
 def test_a_failed_connection_is_reported_without_the_text_of_the_database_driver() -> None:
     failure = ClusterError('us-east-primary: connection failed: connection to server at "127.0.0.1", port 1 failed')
     stream = Stream()
@@ -152,3 +179,7 @@ def test_an_order_is_ignored_while_the_same_one_is_carried_out_and_not_afterward
 def test_only_a_fault_that_keeps_a_run_from_beginning_is_an_obstacle(primaries, voters, cuts, reason) -> None:
     obstacle = Outage(REGIONS, primaries, voters, cuts).obstacle()
     assert reason in str(obstacle) if reason else obstacle is None
+
+
+def test_half_of_the_zookeeper_servers_are_no_majority() -> None:
+    assert "no majority" in str(Outage(["a", "b", "c", "d"], {}, ["a", "b"], ()).obstacle())
