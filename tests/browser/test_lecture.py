@@ -21,7 +21,7 @@ from pghc.cluster.embedded.backend import Embedded
 from pghc.lab.live import page as server
 from pghc.lab.live import widget
 from pghc.lab.live.control import hello
-from pghc.lab.live.events import MOST, Stream
+from pghc.lab.live.events import MOST, Stream, make
 from pghc.lab.live.show import Show
 from tests.helpers.browsing import SECONDS, opened, part, serving
 from tests.helpers.git import git, lacks
@@ -167,6 +167,21 @@ def test_a_replay_reaches_each_run_however_long_the_pause_between_them(
     played.go(played.time("run", state="done") + 6000)
     tab.click('[data-do="time"]')
     expect(part(tab, "run")).to_contain_text("causal")  # playing skips the pause
+
+
+def test_after_a_long_pause_the_slider_stays_where_it_is_put_and_no_step_leads_before_the_beginning(
+    tab: Page, shown: Show, lecture: Lecture, tmp_path: Path
+) -> None:
+    lecture.stream.put(make("up", 1000 * lecture.time(), server="us-east-primary", state="running"))
+    for name in ("naive-none", "causal-none"):
+        lecture.talk(7200)
+        lecture.run(name)
+    shown.save(path := tmp_path / "lecture.jsonl.gz")
+    played = play(tab, path, tmp_path)
+    slide(played, 250)
+    expect(tab.locator('[aria-label^="Time:"]')).to_have_value("250")
+    beginning = slide(played, 0)
+    assert tab.evaluate("() => { pghc.player.step(-1); return pghc.player.time; }") == beginning
 
 
 def shows_only_states_that_existed(played: Played, lecture: Lecture) -> None:
