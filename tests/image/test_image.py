@@ -73,7 +73,10 @@ def test_docker_run_serves_the_lessons_with_a_cluster_and_the_work_survives_the_
 GRADING = """set -e
 cp -r /opt/course/. . && nbgrader generate_assignment 02-chain
 mkdir -p submitted/alice/02-chain && cp source/02-chain/02-chain.ipynb submitted/alice/02-chain
-pghc up && nbgrader autograde 02-chain && nbgrader export && cat grades.csv
+pghc up && nbgrader autograde 02-chain && nbgrader export && python -c '
+from nbgrader.api import Gradebook
+found = Gradebook("sqlite:///gradebook.db").find_submission("02-chain", "alice")
+print("points:", found.score, "of", found.max_score)'
 """
 
 
@@ -81,4 +84,5 @@ pghc up && nbgrader autograde 02-chain && nbgrader export && cat grades.csv
 def test_the_image_grades_a_submission(image):
     with new_name() as name:
         said = docker("run", "--name", name, *CONFINED, image, "sh", "-c", GRADING, seconds=900)
-    assert re.search(r"^02-chain,.*,alice,.*,2\.0,4\.0", said, re.MULTILINE), said
+    assert "points: 2.0 of 4.0" in said, said
+    assert "mark the written answers of alice" in said, said
