@@ -194,9 +194,9 @@ def test_of_long_reads_only_the_values_that_matter_are_told_and_drawn():
     kept = decide(story("set", text), "set")
     assert kept.why_no_more.explanation.startswith("p read x but not y; q read y but not x: ")
     plot = kept.plot()
-    red = {text.get_text() for text in plot.axes[0].texts if text.get_color() == RED}
-    others = {text.get_text() for text in plot.axes[0].texts} - red
-    note = "stale, not sequentially\nconsistent"
+    red = {text.get_text().replace("\n", " ") for text in plot.axes[0].texts if text.get_color() == RED}
+    others = {text.get_text() for text in plot.axes[0].texts if text.get_color() != RED}
+    note = "stale, not sequentially consistent"
     assert (red, others) == ({"reads x but not y", "reads y but not x", note}, {"adds x", "adds y"})
     assert plot.heading == "The history is not sequentially consistent: long fork"
 
