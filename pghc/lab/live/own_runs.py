@@ -49,7 +49,7 @@ class OwnRuns:
     def history(self) -> Path | None:
         """The history of the last run, if its chain is still the current one."""
         last = self._last
-        return last.path if last and self._is_current(last) else None
+        return last.path if last is not None and self._is_current(last) else None  # an invalid run is false
 
     def reserve(self, writer: str) -> bool:
         """Reserve the next `run`. Returns False if this writer has it. Raises `BadInput` if another writer has."""
