@@ -118,6 +118,7 @@ class _Room:
 
     def __init__(self, axes: Axes, renderer: RendererAgg) -> None:
         self._axes = axes
+        self._panel: list[float] = axes.bbox.extents.tolist()
         self._renderer = renderer
         self._ink = np.asarray(renderer.buffer_rgba())[::-1, :, 3]  # type: ignore[no-untyped-call]
         self._texts: list[Bbox] = []
@@ -141,33 +142,40 @@ class _Room:
         centred = Text.get_window_extent(label, self._renderer)
         pixels = self._renderer.dpi / 72
         point = centred.x0 + centred.width / 2, centred.y0 + centred.height / 2
+        box = centred.padded(_MARGIN * label.scale * pixels)
+        left, bottom, right, top = box.extents.tolist()  # a crowded label tries hundreds of places, and a Bbox is slow
         for (x, y), is_far in _moves(label.side, centred, label.scale * pixels):
-            box = centred.translated(x, y).padded(_MARGIN * label.scale * pixels)
-            if self._is_free(box) and not (is_far and self._crosses_text([point, (point[0] + x, point[1] + y)])):
+            is_free = self._is_free(left + x, bottom + y, right + x, top + y)
+            if is_free and not (is_far and self._crosses_text(Path([point, (point[0] + x, point[1] + y)]))):
                 label.move((x / pixels, y / pixels), has_pointer=is_far)
                 label.draw(self._renderer)
-                self._take(box.padded(_SPACE * label.scale * pixels, 0))
+                self._take(box.translated(x, y).padded(_SPACE * label.scale * pixels, 0))
                 return True
         return False
 
-    def _pixels(self, box: Bbox) -> np.ndarray[Any, Any]:
-        left, bottom, right, top = (max(round(edge), 0) for edge in box.extents)
+    def _pixels(self, *edges: float) -> np.ndarray[Any, Any]:
+        left, bottom, right, top = (max(round(edge), 0) for edge in edges)
         return self._ink[bottom:top, left:right]
 
-    def _is_free(self, box: Bbox) -> bool:
-        panel = self._axes.bbox
-        return panel.contains(*box.min) and panel.contains(*box.max) and not self._pixels(box).any()
+    def _is_free(self, left: float, bottom: float, right: float, top: float) -> bool:
+        x0, y0, x1, y1 = self._panel
+        is_inside = x0 <= left and y0 <= bottom and right <= x1 and top <= y1
+        return is_inside and not self._pixels(left, bottom, right, top).any()
 
-    def _crosses_text(self, line: Sequence[Point]) -> bool:
-        return any(Path(line).intersects_bbox(box, filled=False) for box in self._texts)
+    def _crosses_text(self, line: Path) -> bool:
+        return any(line.intersects_bbox(box, filled=False) for box in self._texts)
 
     def _take(self, box: Bbox) -> None:
-        self._pixels(box)[:] = 255
+        self._pixels(*box.extents)[:] = 255
         self._texts.append(box)
 
 
 def _moves(side: Side, box: Bbox, pixels: float) -> Iterator[tuple[Point, bool]]:
     """How far to move the centre of ``box`` for each of the `_offsets`, and whether that is far from the point."""
-    width, height = box.size
+    width, height = box.size.tolist()
+
+    def move(gap: float, size: float) -> float:
+        return gap * pixels + math.copysign(size / 2, gap) if gap else 0
+
     for x, y in _offsets(side):
-        yield (x * pixels + np.sign(x) * width / 2, y * pixels + np.sign(y) * height / 2), math.hypot(x, y) >= _FAR
+        yield (move(x, width), move(y, height)), math.hypot(x, y) >= _FAR
