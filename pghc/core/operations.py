@@ -127,6 +127,8 @@ def trim_chain(
 
     Raises `SetupError` and deletes nothing if the chain is invalid. After `NotCommitted` or `MaybeCommitted`, call it
     again later, and it continues.
+
+    All regions wait during each step. Postgres 18 may count a harmless ``delete_origin_differs`` for a deleted entry.
     """
     if keep < 1 or step < 1:
         raise SetupError(f"keep={keep} or step={step} is too small. {UNCHANGED}. Use 1 or more.")

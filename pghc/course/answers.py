@@ -27,7 +27,7 @@ RED = "The check of your answer was red. The lesson continues with that answer, 
 
 
 def or_model(answer: T, exercise: str) -> T:
-    """The reader's ``answer``. While it is unwritten, the model solution of ``exercise``, such as "04-wait".
+    """The reader's ``answer``, or while it is unwritten the model solution of ``exercise``, such as "04-wait".
 
     It says so if the lesson continues with the model solution, or with an answer whose check was red.
     """

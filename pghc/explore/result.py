@@ -23,6 +23,9 @@ class Result:
     ``cases``: one for each pair or group, under the first replication. ``warnings``: what the runs could not test, and
     is not accepted. ``orders``: the number of schedules, including the skipped ones. ``incomplete``: why the search
     ended early, or None.
+
+    The ``plan`` has ``anywhere``, ``groups``, ``uncured``, ``conditional``, ``untested``, ``reasons`` and
+    ``assumptions``. Each doubt, reason or assumption has a ``name``, ``kind``, ``subjects``, ``pairs`` and ``text``.
     """
 
     def __init__(self, summary: Summary, origin: ReportOrigin | None = None) -> None:
@@ -58,7 +61,7 @@ class Result:
         return {replication: Result(alone, self._origin) for replication, alone in self._summary.by_replication.items()}
 
     def text(self, *, everything: bool = False, replays: bool = False) -> str:
-        """The report. ``everything``: with every pair and its story. ``replays``: with Python for each story."""
+        """The report as text. ``everything``: with every pair and its story. ``replays``: with Python for each."""
         return Page(self._summary, everything=everything, replays=replays).text()
 
     def html(self) -> str:

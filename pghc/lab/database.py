@@ -86,6 +86,10 @@ class Database:
     the table ``chain`` of `pghc.core`, unless ``schema`` makes one. Raises `BadInput`, `ClusterError`.
 
     ``name`` is the database's name in Postgres, and ``regions`` has the names of the regions.
+
+    Creating it waits up to 15 s for all open and prepared transactions on the primaries, also in other databases. A
+    server takes 60 connections and 20 prepared transactions. After a primary is promoted or rebuilt, the database no
+    longer replicates between regions, and `settle` says so.
     """
 
     @waiting_for("a new database in all regions")
@@ -191,6 +195,18 @@ class Database:
         """Run a migration on every primary or on none, because Postgres does not replicate DDL.
 
         It takes the same forms as a schema. New tables replicate from now on. Raises `BadInput`, `ClusterError`.
+
+        Stop your writers first, because a row that is still replicating may not fit the new schema.
+
+        - It runs in one transaction, even with its own ``BEGIN`` and ``COMMIT``. ``CONCURRENTLY`` is dropped and
+          ``VACUUM`` skipped. To use a new value of an enum, call it again.
+        - A migration may change rows, but SQL that only changes rows is refused.
+        - A table that was equal in all regions stays equal. One that differed keeps each region's rows, with a warning.
+        - It refuses while a link is held, or has stopped at a conflict. ``add column if not exists`` repairs a link
+          that has stopped at a missing column.
+        - If a primary fails during the commit, the error says which primaries have the change. Complete it by hand, and
+          call ``alter("")``.
+        - It locks every table, and a server has room for about 1,000 of these locks.
         """
         script = scripts.read(statements)
         arrived = self.settle()
@@ -235,6 +251,8 @@ class Database:
         ``waiting`` for another link. Its ``reasons`` has Postgres' error for each stopped link.
 
         Raises `ClusterError` after ``timeout`` seconds, or if a primary does not answer.
+
+        The result stays true, but names in ``unseen`` what does not replicate, and open transactions.
         """
         with self.open_primaries() as primaries:
             for region, connection in primaries.items():
@@ -251,6 +269,9 @@ class Database:
 
         ``replicas``: servers such as "ap-south-replica-1". Until `close`, a thread reads each of them every 5 ms, and
         records when it shows the rows of any traced table. Raises `BadInput`, `ClusterError`.
+
+        A replica's time for a row is never too early, but may be late by one pause and one read. Call this before you
+        pause or stop the replica.
         """
         given: object = replicas  # a user's, of any type
         if isinstance(given, str) or not isinstance(given, Iterable):
@@ -270,6 +291,11 @@ class Database:
         """When each row of these traced tables was written, and when it first arrived elsewhere. Call `settle` before.
 
         It waits up to 5 s for a traced replica that lags. The list also has ``table()`` and ``graph()``.
+
+        It covers only inserts, and warns of updates, deletes and times that a primary has lost in a crash. A row has
+        arrived when its subscription first tries to apply it, so rows behind a transaction that is held back have not.
+        The table has the columns ``write``, ``origin``, ``server``, ``ms`` and ``delay_ms``. The graph takes up to
+        1,000 writes, and has an edge from each to those whose writers could see it.
         """
         with self.open_primaries() as primaries:
             return tracing.writes(primaries, (table, *more), self.traced_replicas)
@@ -313,6 +339,8 @@ class Database:
         """Drop the database everywhere. If that fails, another call or the next database drops the rest.
 
         Its connections, ZooKeeper clients and writers stop working.
+
+        It needs every primary, and after `writer` or `zookeeper` also ZooKeeper's quorum.
         """
         if self._closed:
             return

@@ -317,6 +317,8 @@ class Lab:
 
         This restarts the present leader, and may cut its links for some seconds. It needs three or more regions, all
         ZooKeeper servers, and open links. Raises `BadInput`, `Unavailable`, `ClusterError`.
+
+        Clients lose their connections to ZooKeeper meanwhile, so move the leader before an experiment.
         """
         election.move_leader(self.backend, region)
 

@@ -39,6 +39,9 @@ class History:
 
     The object begins empty, or a register with the value ``initial``. A process has one call in flight at a time.
     An error that a fault can cause is only recorded, so that your experiment continues. Any other is also raised.
+
+    Those of a fault are a lost connection or session, a timeout, psycopg's ``OperationalError``, `NotCommitted`,
+    `MaybeCommitted`, `Unavailable` and `Indefinite`. If your function retries, its last attempt decides.
     """
 
     def __init__(self, kind: Kind, *, initial: Value | None = None) -> None:

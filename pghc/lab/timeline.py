@@ -98,7 +98,7 @@ class Lag:
 
     ``nodes``: for each server, the view from which to ask it, as in ``{"us-east-primary": lab.view("us-east")}``.
     A server lags by the difference between its newest entry and the newest one on any server. A server that does not
-    answer keeps its last value: see `silent`.
+    answer keeps its last value, and ``silent`` says at which moments.
     """
 
     def __init__(self, nodes: Mapping[str, View], every: float = 0.05) -> None:
@@ -119,7 +119,7 @@ class Lag:
 
     @property
     def now(self) -> float:
-        """Seconds since it began."""
+        """Seconds since the measurement began."""
         return time.monotonic() - self._began
 
     def __enter__(self) -> Self:

@@ -22,7 +22,7 @@ NO_TELEMETRY: TelemetryConfig = {"tracing": False, "metrics": False, "logs": Fal
 
 @dataclass(frozen=True)
 class Settings:
-    """Settings of an API node. docs/lab/configuration.md describes them.
+    """Settings of an API node. docs/lab/http-api.md describes them.
 
     ``origins``: pages of these origins may call; ``*`` allows all. ``live_page``: its address, for a link.
     """
@@ -57,7 +57,7 @@ class Settings:
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str] = os.environ, **given: Any) -> Settings:
-        """Read the variables ``PGHC_API_...`` of docs/lab/configuration.md. Arguments ``given`` take precedence.
+        """Read the variables ``PGHC_API_...`` of docs/lab/http-api.md. Arguments ``given`` take precedence.
 
         Raises `BadInput`.
         """

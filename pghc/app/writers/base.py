@@ -37,6 +37,10 @@ class Appender(Protocol):
     ``steps``: the names of an append's steps, in order; a writer may be killed after any of them. ``ordered``: there
     is one total order of entries, so readers can ask for a prefix. ``exactly_once``: a retry with the same request id
     is safe. ``ordering``: how this writer orders a chain. Only writers with the same ordering can share one.
+
+    A run makes one with ``MyWriter(view, step)`` for the region ``view.region``, and uses it in a ``with`` block. The
+    writer calls ``step(name)`` after each step. Without ``steps``, random faults kill it at any point. `Base` provides
+    all but `append`: no steps, neither ordered nor exactly once, and the class's name as the ordering.
     """
 
     steps: tuple[str, ...]

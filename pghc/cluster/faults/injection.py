@@ -49,6 +49,11 @@ class Faults:
 
     At the end of a block, its servers are accessible again and its links are as before, unless another open block has a
     fault on them. If this fails, it raises `ClusterError`. A fault also ends when its process dies.
+
+    Blocks may overlap, also in programs that share PGHC's cache, and end in any order. On one server, `lose` takes
+    precedence over `kill`, and that over `pause`. On one link, a program's newest fault of each kind is in effect.
+    Among several programs, the longest delay and the largest jitter are, and `reset` comes before a cut. A lesson's
+    first cell ends the faults of all notebooks.
     """
 
     _opener: Opener = "program"
@@ -118,6 +123,9 @@ class Faults:
         """Add a random delay to everything from ``source`` to ``target``, uniform from 0 to ``jitter_ms``.
 
         Each connection keeps its order. The same ``seed`` gives the same random numbers.
+
+        With a link's delay d, a read t ms after a commit is fresh with the probability (t - d) / ``jitter_ms``. The way
+        from a primary to its replicas has no jitter, and neither have the messages of lesson 15's servers.
         """
         check_jitter(jitter_ms, seed)
         yield from self._links("jitter", source, target, jitter_ms=jitter_ms, seed=seed)

@@ -127,6 +127,12 @@ def change_schema(
 
     An error of the SQL is raised as it is. Then nothing was changed, as after `SetupError` and `NotCommitted`.
     `MaybeCommitted` names the primaries whose commit is in doubt.
+
+    All of ``ddl`` runs in one transaction, with each connection's own settings. A text may begin with ``BEGIN;`` and
+    end with ``COMMIT;``. An empty one only refreshes the subscriptions. Before the commit, a checksum reads each table
+    that was changed, and readers of an altered table wait meanwhile. A migration that fails can still move a sequence.
+    Each server needs room for one more replication origin. Any other subscriber with ``origin = none`` misses the rows
+    that the migration writes.
     """
     check_arguments("change_schema()", primaries, local, timeout)
     scripts = _prepare_scripts(ddl)

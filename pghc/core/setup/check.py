@@ -30,6 +30,11 @@ def check_setup(
     ``primaries`` has a connection for each node_id. ``local`` names the tables and sequences that are not replicated on
     purpose. ``timeout`` limits each query, and the wait for the links, in seconds. The check changes nothing. Anything
     that it could not check counts as a problem. Raises `SetupError` only for wrong arguments.
+
+    A name in ``local`` is ``name`` or ``schema.name``. A table includes its partitions, and ``pg_largeobject`` stands
+    for large objects. The schema ``pghc`` is always local. A writing role is the check's own role, or any other
+    non-superuser that may log in and insert into ``chain``. The error of a stopped subscription is quoted only to a
+    superuser, and only from an English log file.
     """
     check_arguments("check_setup()", primaries, local, timeout)
     problems: list[Problem] = []

@@ -13,6 +13,22 @@ class Problem(NamedTuple):
 
     ``repair`` holds statements to run on ``node``, one by one and in autocommit. It is empty if no SQL can repair the
     problem, and then ``what`` says what to do.
+
+    The kinds are:
+
+    - server, version: a replica, Postgres before 16 or after 18, ``wal_level``, too few workers, slots or origins
+    - identity, chain: a primary's id, or the table ``chain`` with its key and trigger, is missing or wrong
+    - subscription, stopped, slot: a subscription is missing, has a wrong option, does not run, or has lost its slot
+    - publication, unreplicated: a table, an action, rows or columns do not replicate, or a local table does
+    - difference: the primaries differ in tables, columns, constraints, indexes, functions, encoding or locale
+    - key, foreign-key: a table has no usable replica identity, or a key joins a local table to a replicated one
+    - sequence: two primaries generate the same values, or values that are in use
+    - check, search-path, trigger: a constraint, a function or a trigger acts differently on replicated rows
+    - rights, role: a subscription or a writing role lacks a privilege, or has a harmful setting
+    - durability, slot-limit, time-out: a setting can lose commits, invalidate a slot, or break or hang a connection
+    - origin: a killed `change_schema` or `only_here` has left its replication origin
+    - local: a name in ``local`` matches nothing
+    - unchecked: the check could not read something, or a primary did not answer
     """
 
     node: str

@@ -2,6 +2,17 @@
 
 `raft_servers` is the exception: it tries the answers of lessons 15 and 16, and the project, in running processes.
 ``lesson_01_causality`` is a short example, and `pghc.course.checking` has what the checks share.
+
+The cases have fixed seeds. A check that drops messages may drop 100 in a row, for at most five seconds. The answer may
+then give up with any error, but must not return a guess. Some cases would take too long, so they take a shortcut:
+
+- 03, 04: the check raises the counter in the reply to ``create``, unless the answer also reads ZooKeeper's state.
+- 05: a query inside ``wait_for`` raises ``TimeoutError`` at once.
+- 07, 10, 13, 14, 18: the links have no delay during the longer cases.
+- 11: Postgres reports later log positions, unless the answer names ``pg_catalog``.
+
+Lesson 13's runs have about a dozen messages, so they miss mistakes that need a long log. Lesson 17's histories have at
+most seven calls. ``independent_writer(lab, append, last_stage=3)`` stops after the third stage of lesson 10.
 """
 
 from pghc.course.checks.lesson_01_causality import visible

@@ -43,6 +43,23 @@ def raft_simulation(
     ``invariant`` gets the list of servers after each call. It must hold for ``server``, and fail for each of the wrong
     servers in ``mutants``. With ``graded=False``, red does not fail the cell under nbgrader. A red result has a
     ``trace``. Raises `BadInput`.
+
+    The class needs the constructor, ``on_message``, ``on_alarm``, ``role``, ``term`` and ``alarm`` of lesson 16, and
+    its messages to clients. It must answer a request's ``sender``. A run has 3 to 7 servers, and a call may take 3 s of
+    CPU time. Green is no proof, because random runs rarely hit a mistake that needs many exact steps.
+
+    The strict invariants are these. A green result names those for which the server lacks an attribute.
+
+    - A term never falls, and a vote lasts for its term, also through a restart.
+    - Two logs with an entry of the same term at one position are equal up to there.
+    - No position ever has two different committed entries.
+
+    An entry may be a dictionary, an object, or a sequence whose only integer is the term. A log may begin with a dummy.
+    A server that drops entries must count them in ``snapshot_index``, and its snapshot is trusted.
+
+    The ``trace`` is a DataFrame with a row for each call of a server: the figure's ``step``, the ``server``, the
+    ``time`` on its clock, the ``event``, the ``sender`` and ``message``, each ``changed`` attribute, what was
+    ``loaded`` from the disk and ``saved`` to it, and what was ``sent`` and ``printed``.
     """
     if not all(isinstance(each, type) for each in (server, *mutants)):
         raise BadInput("the simulation needs the class of a server", "Pass its name, without parentheses.")

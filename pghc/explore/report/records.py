@@ -21,6 +21,8 @@ class Case:
     ``stories``: one for each of the four columns that has a finding. ``ranges``: the sequences of which each region had
     a range of its own. ``collisions``: the sequences that cause this finding. ``untested``: its transactions that never
     did their work. ``diagnosis`` is the checker's record.
+
+    ``plain``, ``causal`` and ``total`` are the findings of the table's columns, and ``advice`` is a list of sentences.
     """
 
     transactions: tuple[str, ...]

@@ -41,7 +41,7 @@ COUNTS = ("ok", "fail", "info", "reads", "late")
 
 
 class RunSettings(TypedDict, total=False):
-    """What the clients of a run do.
+    """The settings of a run's clients, such as ``clients``, ``seconds``, ``timeout`` and ``seed``.
 
     - ``clients``: per region, 2 by default
     - ``seconds``: length of the run, 5 by default, and 15 with random faults

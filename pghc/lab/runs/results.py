@@ -29,7 +29,7 @@ _OUR_NAMES = f"{'[0-9]' * 8}-{'[0-9]' * 6}-{'?' * 8}.jsonl"
 
 @dataclass
 class Run:
-    """The result of a run. Latencies are those of acknowledged appends, in milliseconds, with all retries.
+    """The counts, faults and verdict of a run. Latencies are those of acknowledged appends, in ms, with retries.
 
     ``caught_up_seconds``: how long after the last answer all regions had the same chain, or None if they had not.
     ``behind``: each region that still lacked entries of the others, and what its servers say about it.

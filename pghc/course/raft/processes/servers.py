@@ -95,7 +95,7 @@ def pack(value: object, modules: Collection[ModuleType] = ()) -> bytes:
 
 
 class RaftServers:
-    """Three running servers. Each has the name of its region. `raft_servers` starts and ends them."""
+    """Three running Raft servers. Each has the name of its region. `raft_servers` starts and ends them."""
 
     def __init__(self, backend: Backend, code: Code, folder: Path, stack: ExitStack) -> None:
         self.regions = backend.topology.names

@@ -2,6 +2,10 @@
 
 An inherited variable is pointed at the scratch server. That is not enough for a file, because its loader may override
 the environment, or for a function, whose module may have read the variable already. Only the user knows that.
+
+It reads ``.env``, ``.env.*``, ``*.env``, ``.flaskenv`` and the settings of migration tools and Spring in the commands'
+folder, in a folder to which they ``cd``, beside a script that they name, and three levels below each. It also reads
+``.env`` and ``.env.*`` in the folders above, and the files that a command or a variable names.
 """
 
 from __future__ import annotations
