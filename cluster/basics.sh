@@ -6,7 +6,7 @@ print_error() { # print_error WHAT REMEDY...
 }
 fail() { print_error "$@" >&2; exit 2; }
 case $(uname -s) in MINGW* | MSYS* | CYGWIN*)
-  fail "PGHC does not run on Windows outside WSL2" "Run it in WSL2 (wsl --install), or with the two Docker commands of README.md." ;;
+  fail "PGHC does not run on Windows outside WSL2" "Run it in WSL2 (wsl --install), or with the two Docker commands of docs/install.md." ;;
 esac
 
 has_tools() { [ "${BASH_VERSINFO[0]}" -ge 5 ] && type timeout realpath sha256sum >/dev/null 2>&1; }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Remove the cluster that up.sh created, with its containers, volumes, network and kubeconfig. Images and caches stay: docs/lab/kubernetes.md
+# Remove the cluster that up.sh created, with its containers, volumes, network and kubeconfig. Images and caches stay: docs/install.md
 # lists them. With --stop, only stop the nodes: up.sh starts them again with their data. If you interrupt it, run it again.
 . "$(dirname "$0")/common.sh"
 stop=
@@ -42,4 +42,4 @@ if [ "$stop" ]; then
   exit
 fi
 remove_cluster
-step "the cluster $name is removed; images and caches stay (docs/lab/kubernetes.md says how to remove them)"
+step "the cluster $name is removed; images and caches stay (docs/install.md says how to remove them)"

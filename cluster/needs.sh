@@ -85,7 +85,8 @@ check_disk() { # check_disk REGIONS
     "Free some: docker system df shows what takes it."
 }
 
-# Beyond the limit, nodes do not join and pods end with "too many open files". cluster/README.md explains the numbers
+# Beyond the limit, nodes do not join and pods end with "too many open files". All nodes count against root's limit.
+# A node takes about 17 instances. Under cgroup v2, containerd takes one more for each container, and a pod has two
 inotify_limit=/proc/sys/fs/inotify/max_user_instances
 needed_inotify() { # needed_inotify REGIONS REPLICAS
   local nodes=$(($1 + 1)) pods=$((9 + $1 * (7 + $2))) of_host=20 needed cgroup

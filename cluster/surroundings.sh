@@ -1,5 +1,5 @@
 # Sourced first by the scripts here: of the caller's environment counts what is listed, and nothing else reaches docker, kind,
-# kubectl, pip or Go. cluster/README.md says what each is for.
+# kubectl, pip or Go.
 # shellcheck shell=bash
 for one in $(compgen -A function); do unset -f "$one"; done # exported ones go before programs
 . "$(dirname "${BASH_SOURCE[0]}")/basics.sh"

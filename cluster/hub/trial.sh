@@ -3,7 +3,7 @@
 # The students' volumes stay, and so do the hub's password and database. docs/lab/class.md leads on to a real class.
 # Arguments go to jupyterhub.
 . "$(dirname "$0")/../basics.sh"
-[ "$(uname)" = Linux ] || fail "this hub needs Linux, where it can reach the containers' network" "For one student, run the image itself: see README.md."
+[ "$(uname)" = Linux ] || fail "this hub needs Linux, where it can reach the containers' network" "For one student, run the image itself: see docs/install.md."
 need_tools "$@"
 login_variables=() # common.sh removes them from the environment, and only the hub gets them back
 for variable in $(compgen -e); do

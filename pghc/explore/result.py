@@ -65,7 +65,7 @@ class Result:
         return Page(self._summary, everything=everything, replays=replays).text()
 
     def html(self) -> str:
-        """The page that ``pghc explore --html`` writes."""
+        """The page that ``pghc explore --html FILE`` writes."""
         return html_page(self._summary, self._origin)
 
     def json(self, *, replays: bool = False) -> dict[str, Any]:

@@ -23,7 +23,7 @@ say() { printf '%s\n' "$*" >&2; }
 
 case $(uname -s) in MINGW* | MSYS* | CYGWIN*)
     say "PGHC does not run on Windows outside WSL2."
-    say "Run it in WSL2 (wsl --install), or with the two Docker commands of README.md."
+    say "Run it in WSL2 (wsl --install), or with the two Docker commands of docs/install.md."
     exit 2 ;;
 esac
 

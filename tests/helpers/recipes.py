@@ -13,6 +13,7 @@ def under(heading):
 
 
 def of_operations():
-    """The blocks of Python on the operator's page, for the lab's name of the package."""
+    """The procedures on the operator's page, for the lab's name of the package."""
     page = (ROOT / "docs/core/operations.md").read_text().replace("pghc_core", "pghc.core")
-    return re.findall(r"(?ms)^```python\n(.*?)^```", page)
+    procedures = page.partition("## All regions wait")[2]
+    return re.findall(r"(?ms)^```python\n(.*?)^```", procedures)

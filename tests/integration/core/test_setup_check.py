@@ -525,7 +525,7 @@ def test_the_check_names_a_problem_and_its_repair_works(mesh, name):
 
 
 def test_the_example_of_the_manual_prints_what_the_page_says(mesh):
-    page = (ROOT / "docs/core/setup-check.md").read_text()
+    page = (ROOT / "docs/core/operations.md").read_text()
     code, said = re.search(r"```python\n(.*?)```\s+```text\n(.*?)\n```", page, re.DOTALL).groups()
     mesh.begin()
     mesh.passes()

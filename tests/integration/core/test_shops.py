@@ -1,6 +1,7 @@
-"""The route of docs/core/services.md works as the page's files, served by uvicorn in three regions."""
+"""The route of examples/service works as the pages' files, served by uvicorn in three regions."""
 
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -21,7 +22,8 @@ US, EU, AP = "us-east", "eu-west", "ap-south"
 SCHEMA = """
 create table account (id int primary key, balance int check (balance >= 0));
 create table purchase (id uuid primary key, account_id int references account initially deferred, price int)"""
-SHOP, ROUTES, TEST, *_ = recipes.under("FastAPI")
+SHOP, *_ = recipes.under("FastAPI")
+ROUTES, TEST = re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "examples/service/README.md").read_text())
 
 #: What the page leaves to the reader.
 CONNECT = """

@@ -1,4 +1,4 @@
-"""Every experiment of docs/explore/anomalies.md gives the results that the page states, without order and with it.
+"""Every experiment of examples/anomalies/README.md gives the results that it states, without order and with it.
 
 `pghc explore` finds each anomaly by itself, and its story ends on the lab's regions as it says.
 """
@@ -20,7 +20,7 @@ from tests.helpers import ROOT
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.waiting import until
 
-PAGE = (ROOT / "docs/explore/anomalies.md").read_text()
+PAGE = (ROOT / "examples/anomalies/README.md").read_text()
 EXPERIMENTS = {
     title: (script, results)
     for title, script, results in re.findall(

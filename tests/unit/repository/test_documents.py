@@ -12,6 +12,7 @@ import typer.main
 from pghc.app.histories.checker import check_history
 from pghc.app.histories.history import read_history
 from pghc.cli import commands
+from pghc.cluster.topology_files import load
 from tests.helpers import ROOT
 from tests.helpers.git import git
 
@@ -20,6 +21,7 @@ PAGES = {
     for pattern in (
         "*.md",
         "[a-z]*/README.md",
+        "examples/*/README.md",
         "notebooks/*.md",
         "docs/*.md",
         "docs/[!_]*/*.md",
@@ -122,19 +124,17 @@ def test_every_script_and_module_that_the_manual_runs_exists() -> None:
 
 
 def test_every_variable_that_the_code_reads_is_in_the_manual_and_the_other_way_round() -> None:
-    configuration = PAGES["docs/lab/configuration.md"]
     settings = {f"PGHC_API_{name}" for name in ("WRITER", "LOG_LEVEL", "LIVE_PAGE")}  # read as a family
     read = {*re.findall(r"PGHC_[A-Z_]*[A-Z]\b", CODE)} - {"PGHC_API"} | settings
-    assert {*re.findall(r"PGHC_[A-Z_]*[A-Z]\b", configuration)} == read
-    for name in {*re.findall(r"^\| `([A-Z_]+)`", configuration, re.MULTILINE)} - read:  # other programs' variables
-        assert name in CODE, name
+    of_tests = {"PGHC_PICTURES", "PGHC_TEST_TIMES"}
+    assert {*re.findall(r"PGHC_[A-Z_]*[A-Z]\b", MANUAL)} - of_tests == read
 
 
 def test_every_message_of_the_troubleshooting_page_is_one_of_ours() -> None:
     page = PAGES["docs/lab/troubleshooting.md"]
     said = re.sub(r'"\s*\n?\s*f?"', "", CODE)  # a message may go over several lines
     said += (ROOT / "pghc/course/jupyter/config/labextensions/pghc/extension.js").read_text()
-    messages = re.findall(r"^\| `([^`]+)` \|", page, re.MULTILINE)
+    messages = re.findall(r"`([^`]+)`", "".join(re.findall(r"^\| (`.*?`) \|", page, re.MULTILINE)))
     assert messages
     for message in messages:
         pattern = ".*".join(re.escape(part) for part in re.split(r"\b[A-Z]{4,}\b", message))
@@ -152,3 +152,19 @@ FOR_CONTRIBUTORS = PAGES["CONTRIBUTING.md"] + PAGES["docs/lab/lesson-conventions
 @pytest.mark.parametrize("name", sorted({*re.findall(r"`([\w.-]+/[\w./-]*)`", FOR_CONTRIBUTORS)}))
 def test_every_path_that_contributing_names_exists(name: str) -> None:
     assert (ROOT / name).exists()
+
+
+def test_the_readme_links_to_every_page_of_the_manual():
+    linked = {*re.findall(r"\]\(([^)#]+)", PAGES["README.md"])}
+    unlinked = {page for page in PAGES if page.startswith("docs/")} - linked
+    assert unlinked == {
+        "docs/index.md",
+        "docs/lab/lesson-conventions.md",
+    }  # the site's first page; part of Contributing
+
+
+def test_the_manuals_topology_file_loads(tmp_path):
+    [text] = re.findall(r"```toml\n(.*?)```", PAGES["docs/lab/cli.md"], re.DOTALL)
+    (tmp_path / "world.toml").write_text(text)
+    world = load(str(tmp_path / "world.toml"))
+    assert (world.delay_ms("north", "south"), world.delay_ms("south", "north")) == (70, 85)

@@ -153,7 +153,6 @@ def test_the_notebook_and_the_teaching_notes_have_the_points_that_nbgrader_gives
     assert list(points) == list(STAGES)
     for stage, count in points.items():
         assert re.search(rf"\. {stage} \|.*\| {count} \|", cells[0].source)
-        assert f"| {stage} | {count} |" in (ROOT / "docs/lab/teaching.md").read_text()
 
 
 def test_each_stage_is_strict_and_repeats_one_seed(raft):

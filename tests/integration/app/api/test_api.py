@@ -227,7 +227,9 @@ def test_every_documented_route_answers(urls: dict[str, str], client: httpx.Clie
     for method, path in documented:
         assert client.request(method, urls["us-east"] + path).status_code == 200, path
     described = client.get(f"{urls['us-east']}/openapi.json").json()["paths"]
-    assert {path.partition("?")[0] for _, path in documented} == {*described, "/openapi.json", "/docs"}
+    assert {"/chain", "/docs"} <= {path.partition("?")[0] for _, path in documented} <= {*described, "/docs"}
+    for path in described.keys() - {"/chain"}:
+        assert client.get(urls["us-east"] + path).status_code == 200, path
 
 
 # Exactly once

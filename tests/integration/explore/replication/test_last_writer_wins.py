@@ -102,12 +102,9 @@ def test_a_run_tells_which_write_is_lost_to_which_transaction(server, product, c
     assert not run.unmatched
 
 
-def test_the_manual_gives_the_rules_settings_and_versions_of_the_code():
-    page = (Path(__file__).parents[4] / "docs/explore/last-writer-wins.md").read_text()
-    _, _, *lines = page[page.index("| | pglogical | pgactive | Spock |") :].partition("\n\n")[0].splitlines()
-    rows = [line.strip("| ").split(" | ") for line in lines]
-    for column, product in enumerate(PRODUCTS.values(), 1):
-        assert [{"yes": True, "no": False}.get(row[column], row[column]) for row in rows] == list(product.rules)
+def test_the_manual_gives_the_settings_and_versions_of_the_code():
+    page = (Path(__file__).parents[4] / "docs/explore/limits.md").read_text()
+    for product in PRODUCTS.values():
         assert all(f"`{setting}`" in page for setting in product.settings)
         assert f"{product.title} {product.version}" in page
 

@@ -61,7 +61,7 @@ def chain_of(length, region="us-east", after=None):
 def test_the_manuals_sample_writer_fills_an_abandoned_number_and_the_page_follows_it_and_the_next_chain(
     cluster, views, tmp_path
 ):
-    page = (ROOT / "docs/lab/writers.md").read_text().partition("## Your own writer, in any language")[2]
+    page = (ROOT / "examples/writer/README.md").read_text()
     (sample := tmp_path / "writer.py").write_text(re.search(r"```python\n(.*?)```", page, re.DOTALL)[1])
     path = f"/sample-{os.urandom(4).hex()}"
     with zookeeper(views["eu-west"]) as client:  # as after a lost reply: the number is taken, and no writer knows it

@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import re
 import shutil
 import ssl
 import sys
@@ -264,9 +263,9 @@ PINNED = Images(*(f"registry.example/{name}@sha256:{'a' * 64}" for name in ("pos
 
 
 def test_a_chosen_storage_class_is_patched_into_each_stateful_set_of_a_real_cluster(tmp_path, monkeypatch):
-    [guides] = re.findall(r"```toml\n(.*?)```", (MANIFESTS.parent / "README.md").read_text(), re.DOTALL)
-    (tmp_path / "world.toml").write_text(guides)
-    (world := tmp_path / "world.json").write_text(json.dumps(load(str(tmp_path / "world.toml")).to_dict()))
+    (world := tmp_path / "world.json").write_text(
+        json.dumps(load(str(MANIFESTS.parents[1] / "pghc/topology.toml")).to_dict())
+    )
     words = ["write", world, tmp_path / "out", "--manifests", MANIFESTS, "--images", *vars(PINNED).values()]
     monkeypatch.setattr("sys.argv", ["manifests", *map(str, words), "--storage-class", "gp3"])
     with pytest.raises(SystemExit, match="Leave out --storage-class"):

@@ -90,8 +90,8 @@ def test_a_second_file_is_refused(tmp_path):
 def test_the_manual_shows_the_examples_as_they_are():
     root = Path(__file__).parents[4]
     page = (root / "docs/explore/index.md").read_text()
-    for example in ("fastapi", "go"):
-        assert (root / "examples" / example / "explore.toml").read_text() in page
+    assert (root / "examples/fastapi/explore.toml").read_text() in page
+    page = (root / "examples/django/README.md").read_text()
     for function in re.search(r"```python\n(.*?)```", page, re.DOTALL)[1].split("\n\n\n"):
         assert function in (root / "examples/django/test_accounts.py").read_text()
 
