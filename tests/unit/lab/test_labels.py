@@ -70,6 +70,25 @@ def test_a_label_with_room_is_on_its_side_and_needs_no_pointer(side):
     assert not text.arrow_patch.get_visible()
 
 
+def test_a_later_label_keeps_off_the_pointer_of_an_earlier_one():
+    plot, axes = panel()
+    axes.plot(5, 5, "o", markersize=60)
+    label(axes, "far", (5, 5), ABOVE)
+    for x in range(10):
+        label(axes, "near", (4.5 + x / 10, 7), ABOVE)
+    assert collisions(plot) == []
+
+
+def test_two_labels_in_one_line_do_not_read_as_one():
+    for step in range(10):
+        plot, axes = panel()
+        label(axes, "text", (5, 5), ABOVE)
+        label(axes, "text", (5.5 + step / 50, 5), ABOVE)
+        collisions(plot)
+        one, other = (Text.get_window_extent(text) for text in axes.texts)
+        assert not one.padded(5 * plot.dpi / 72, 0).overlaps(other)
+
+
 def test_a_label_far_from_its_point_has_a_pointer_and_one_without_room_is_left_out():
     plot, axes = panel()
     axes.plot(5, 5, "o", markersize=60)

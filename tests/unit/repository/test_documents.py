@@ -128,6 +128,9 @@ def test_every_variable_that_the_code_reads_is_in_the_manual_and_the_other_way_r
     read = {*re.findall(r"PGHC_[A-Z_]*[A-Z]\b", CODE)} - {"PGHC_API"} | settings
     of_tests = {"PGHC_PICTURES", "PGHC_TEST_TIMES"}
     assert {*re.findall(r"PGHC_[A-Z_]*[A-Z]\b", MANUAL)} - of_tests == read
+    settings_page = PAGES["docs/lab/cli.md"].partition("## Environment variables")[2]
+    for name in re.findall(r"`([A-Z_]+)`", settings_page + PAGES["docs/install.md"]):  # also other programs' variables
+        assert name in CODE or name == "PGHOST", name
 
 
 def test_every_message_of_the_troubleshooting_page_is_one_of_ours() -> None:
