@@ -5,7 +5,7 @@ import sys
 
 REFUSAL = (
     "PGHC does not run on Windows outside WSL2. "
-    "Run it in WSL2 (`wsl --install`), or with the two Docker commands of its README."
+    "Run it in WSL2 (`wsl --install`), or with the two Docker commands of docs/install.md."
 )
 
 
