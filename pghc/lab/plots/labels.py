@@ -118,7 +118,7 @@ class _Room:
 
     def __init__(self, axes: Axes, renderer: RendererAgg) -> None:
         self._axes = axes
-        self._panel: list[float] = axes.bbox.extents.tolist()
+        self._panel = tuple(map(float, axes.bbox.extents))
         self._renderer = renderer
         self._ink = np.asarray(renderer.buffer_rgba())[::-1, :, 3]  # type: ignore[no-untyped-call]
         self._texts: list[Bbox] = []
@@ -143,7 +143,7 @@ class _Room:
         pixels = self._renderer.dpi / 72
         point = centred.x0 + centred.width / 2, centred.y0 + centred.height / 2
         box = centred.padded(_MARGIN * label.scale * pixels)
-        left, bottom, right, top = box.extents.tolist()  # a crowded label tries hundreds of places, and a Bbox is slow
+        left, bottom, right, top = map(float, box.extents)  # a Bbox is too slow for hundreds of places
         for (x, y), is_far in _moves(label.side, centred, label.scale * pixels):
             is_free = self._is_free(left + x, bottom + y, right + x, top + y)
             if is_free and not (is_far and self._crosses_text(Path([point, (point[0] + x, point[1] + y)]))):
@@ -172,7 +172,7 @@ class _Room:
 
 def _moves(side: Side, box: Bbox, pixels: float) -> Iterator[tuple[Point, bool]]:
     """How far to move the centre of ``box`` for each of the `_offsets`, and whether that is far from the point."""
-    width, height = box.size.tolist()
+    width, height = map(float, box.size)
 
     def move(gap: float, size: float) -> float:
         return gap * pixels + math.copysign(size / 2, gap) if gap else 0
