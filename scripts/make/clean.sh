@@ -8,7 +8,11 @@ is_ours() { [ ! -L "$venv" ] && [ "$(made_in)" ]; }
 
 venv=.venv
 if is_ours && [ ! -e .venv/bin/python ]; then scripts/install/venv.sh run; fi # its Python was in a deleted cache
-if [ -x .venv/bin/python ]; then .venv/bin/python -m pghc down --purge || true; fi
+if [ -x .venv/bin/python ]; then
+    .venv/bin/python -m pghc down --purge || true
+else
+    echo "There is no .venv, so no cluster was deleted. If you use your own environment, run: pghc down --purge"
+fi
 
 for venv in .venv .venv-site .venv-course .venv-hub; do
     if is_ours; then

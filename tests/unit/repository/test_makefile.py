@@ -82,6 +82,11 @@ def test_only_the_findings_of_the_shop_are_no_failure(checkout, files, code, fai
     assert bool(make(checkout, "explore", f"FILES={files}", CODE=code).returncode) is fails
 
 
+def test_without_a_venv_clean_says_how_to_delete_the_cluster(checkout):
+    shutil.rmtree(checkout / ".venv")
+    assert "no cluster was deleted" in make(checkout, "clean").stdout
+
+
 def test_clean_deletes_only_what_pghc_has_made(checkout):
     ours = [".venv-course/lib/a.py", ".venv-course.lock", "docs/_build/html/lab/a.html"]
     ours += ["pghc/__pycache__/a.cpython-311.pyc", "tests/__pycache__/a.cpython-311-pytest-9.0.pyc"]
