@@ -375,7 +375,8 @@ def _changes_of(
             elif link in links.stopped and _is_key_taken(change, key, traced[region]):
                 refused[region] = max(change.ms, last_arrival_ms(primaries[region], origin))
             elif link not in blocked and region in complete:
-                skipped[region] = _departure(change.ms, link, holds) + topology.delay_ms(*link)
+                earliest = _departure(change.ms, link, holds) + topology.delay_ms(*link)
+                skipped[region] = _without_its_row(change, key, traced[region], earliest)
         seen = {region: record.ms for region, record in found.items()}
         yield Message(_in_brief(change), origin, seen, refused=refused, skipped=skipped), found
 
@@ -418,6 +419,21 @@ def _departure(written_ms: float, link: Pair, holds: Sequence[PastHold]) -> floa
         if link in hold.links and hold.begin_ms <= moment < hold.end_ms:
             moment = hold.end_ms
     return moment
+
+
+def _without_its_row(change: TracedChange, key: Sequence[str], records: Sequence[TracedChange], ms: float) -> float:
+    """The first time from ``ms`` on at which the region with these records lacks the row, and so can skip a change."""
+    for each in records:
+        if each.row and each.ms > ms and _is_same_row(each, change, key):
+            if each.operation == "INSERT":
+                break
+            if each.operation == "DELETE":
+                return each.ms
+    return ms
+
+
+def _is_same_row(one: TracedChange, other: TracedChange, key: Sequence[str]) -> bool:
+    return _key_of(one, key) == _key_of(other, key) if key else one.text == other.text
 
 
 def _in_brief(change: TracedChange) -> str:

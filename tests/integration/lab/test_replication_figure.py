@@ -1,6 +1,8 @@
 """The figure of a table's replication claims only what the servers have recorded."""
 
 from pghc import Lab
+from pghc.lab.tracing import changes
+from tests.helpers.waiting import until
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 SCHEMA = "create table seat (id int primary key); create table member (name text primary key)"
@@ -48,3 +50,18 @@ def test_deletes_are_told_apart_by_their_keys_even_if_the_rows_differ(cluster):
         heading = lab.plot.replication(db, "seat").heading
     assert f"skipped {US}'s delete (1, 10)" in heading
     assert "delete (2, 10)" not in heading
+
+
+def test_an_update_is_not_drawn_as_skipped_before_the_delete_that_took_its_row(cluster):
+    lab = Lab(cluster)
+    with lab.database("create table seat (id int primary key, price int); insert into seat values (1, 10)") as db:
+        db.trace("seat")
+        with db.hold(US, EU), lab.faults.cut(US, AP):
+            db[US].execute("update seat set price = 20")
+            db[EU].execute("select pg_sleep(0.3)")  # longer than the update's way to ap-south
+            db[EU].execute("delete from seat")
+            until("the delete has arrived", lambda: not db[AP].execute("select from seat").fetchall())
+        links = db.settle()
+        with db.open_primaries() as primaries:
+            update, delete = changes(primaries, ["seat"], links, db.past_holds, lab.topology, {})
+    assert update.skipped[AP] >= delete.seen[AP]
