@@ -154,7 +154,7 @@ def test_the_first_page_says_what_pghc_is_and_then_shows_a_recording(chromium: B
         page = context.new_page()
         page.goto(base)
         frame = page.frame_locator("#recording")
-        expect(page.get_by_text("Alice asks a question")).to_be_in_viewport(ratio=1)
+        expect(page.get_by_text("PGHC is a Jupyter lab")).to_be_in_viewport(ratio=1)
         first_link = page.locator("article p a").first
         expect(first_link).to_have_text("Begin with lesson 01")
         expect(first_link).to_have_attribute("href", "notebooks/1-core/01-causality.html")
@@ -162,7 +162,7 @@ def test_the_first_page_says_what_pghc_is_and_then_shows_a_recording(chromium: B
         page.locator("#recording").scroll_into_view_if_needed()
         expect(page.locator("#recording")).to_be_in_viewport(ratio=1)
         expect(frame.locator(".frame")).to_be_in_viewport(ratio=1)
-        expect(page.locator("#run-it-yourself")).to_contain_text("make watch")
+        expect(page.get_by_role("link", name="run the lab yourself")).to_have_attribute("href", "README.html")
         page.set_viewport_size({"width": 390, "height": 844})
         until("the frame has grown", lambda: frame.locator("html").evaluate("(all) => all.scrollHeight <= innerHeight"))
 
@@ -209,7 +209,7 @@ def test_a_search_for_change_the_regions_leads_to_the_commands(chromium: Browser
         page = context.new_page()
         page.goto(f"{base}search.html?q=change+the+regions")
         page.locator("ul.search a").first.click()
-        expect(page.locator("section:target")).to_contain_text("pghc down --purge pghc up --topology FILE")
+        expect(page.locator("section:target")).to_contain_text("pghc up --topology FILE")
 
 
 @pytest.mark.exhaustive("a further state of the page")
