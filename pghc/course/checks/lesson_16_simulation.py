@@ -46,7 +46,7 @@ def raft_simulation(
 
     The class needs the constructor, ``on_message``, ``on_alarm``, ``role``, ``term`` and ``alarm`` of lesson 16, and
     its messages to clients. It must answer a request's ``sender``. A run has 3 to 7 servers, and a call may take 3 s of
-    CPU time. Green is no proof, because random runs rarely hit a mistake that needs many exact steps.
+    CPU time. Green does not prove it right: random runs rarely hit a mistake that needs many exact steps.
 
     The strict invariants are these. A green result names those for which the server lacks an attribute.
 
