@@ -135,8 +135,13 @@ def test_the_start_page_is_current_and_a_check_counts_until_it_has_judged_anew(p
     expect(result).to_contain_text(ADVICE)
     expect_count("1 of 1")
 
-    cell_with(page, "GREEN").locator(".cm-content").fill("verdict_misspelt = 1 / 0")
+    gate = lessons / "gate"  # an error cancels only the cells that the kernel has already received
+    waiting = f"import os, time\nwhile not os.path.exists({str(gate)!r}): time.sleep(0.05)"
+    cell_with(page, "GREEN").locator(".cm-content").fill(f"{waiting}\nverdict_misspelt = 1 / 0")
     choose(page, "Run", "Run All Cells")  # the error keeps the check from running
+    expect(cell_with(page, "import Pretty").locator(".jp-InputPrompt")).not_to_contain_text("*")
+    expect(cell_with(page, "Pretty(verdict)").locator(".jp-InputPrompt")).to_contain_text("*")
+    gate.touch()
     expect(cell_with(page, "misspelt")).to_contain_text("ZeroDivisionError")
     expect(result).to_have_text("Your answer was not judged. Last time, it passed.")
     restart_kernel(page)
