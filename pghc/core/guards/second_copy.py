@@ -21,6 +21,7 @@ from ..connections import query
 from ..errors import MaybeCommitted, NotCommitted, OrderError
 from ..support.opening import Connection
 from ..support.redaction import redacted
+from ..support.subscriptions import is_named_like_subscription
 from .outcome import CommitProgress
 
 IDLE = psycopg.pq.TransactionStatus.IDLE
@@ -122,22 +123,22 @@ with publications as (
     select pubname from pg_publication p where puballtables
         or exists (select from pg_publication_rel where prpubid = p.oid and prrelid = 'public.chain'::regclass)
         or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = 'public'::regnamespace)),
-senders as (select r.*, a.datid, a.query from pg_stat_replication r join pg_stat_activity a using (pid)),
 mesh (regions) as (select count(*) from pg_subscription_rel where srrelid = 'public.chain'::regclass),
+senders as (
+    -- Only a subscription asks for an origin in these words. That of a lone primary may ask for any
+    select r.*, a.datid, a.query,
+        query like '%origin ''none''%' or regions = 0 and query like '%origin ''any''%' as subscribes
+    from pg_stat_replication r join pg_stat_activity a using (pid), mesh),
 receivers as (
-    select slot_name::text, true, pid is not null,
-        -- Only a subscription asks for no origin, and reports what it has applied
-        replay_lsn is not null and query like '%origin ''none''%'
+    select slot_name::text, true, application_name,
+        subscribes and replay_lsn is not null
             and exists (select from publications where strpos(query, '"' || pubname || '"') > 0),
         (confirmed_flush_lsn - '0/0')::bigint
     from pg_replication_slots left join senders on pid = active_pid
     where database = current_database() and plugin = 'pgoutput' and not temporary and exists (select from publications)
-        -- A visible feed of changes must not be counted in place of a region whose slot was dropped.
-        -- A lone primary may have a subscriber with any origin, which reports what it has applied
-        and (query like 'START_REPLICATION%' and query not like '%origin ''none''%'
-             and ((select regions > 0 from mesh) or flush_lsn is not null and replay_lsn is null)) is not true
+        and (query like 'START_REPLICATION%' and not subscribes) is not true  -- a visible feed of changes
     union all
-    select coalesce(slot_name, application_name), false, pid is not null,
+    select coalesce(slot_name, application_name), false, application_name,
         -- Only a replica replays, holds back the vacuum, or has that default name
         pid is not null and (replay_lsn is not null or xmin is not null or application_name = 'walreceiver'),
         (coalesce(flush_lsn, restart_lsn) - '0/0')::bigint
@@ -154,7 +155,7 @@ class Receiver(NamedTuple):
 
     name: str
     is_logical: bool
-    is_connected: bool
+    reader: str | None  # its application_name, or None if nothing is connected
     is_identified: bool | None  # it certainly does
     flushed: int | None  # None if this role may not see it
 
@@ -174,20 +175,27 @@ class Receivers(NamedTuple):
     def flushed(self) -> int:
         """The position up to which a second server certainly has the log."""
         positions = [each.flushed or 0 for each in self.receivers if each.is_identified]
+        return max([*positions, self._flushed_by_some_region()])
+
+    def _flushed_by_some_region(self) -> int:
+        """What follows from the slots' number and names, for a role that cannot identify their readers."""
+        slots = [each for each in self.receivers if each.is_logical]
+        # A feed of changes must not count in place of a region whose slot was dropped.
+        subscribed = [each.flushed or 0 for each in slots if is_named_like_subscription(each.reader, each.name)]
+        if not subscribed:
+            return 0
         # Each region has one slot. So if more slots confirm a position than there are strangers, one is a region's.
-        slots = sorted((each.flushed or 0 for each in self.receivers if each.is_logical), reverse=True)
-        if slots:
-            strangers = max(len(slots) - max(self.regions, 1), 0)
-            positions.append(slots[strangers])
-        return max(positions, default=0)
+        strangers = max(len(slots) - max(self.regions, 1), 0)
+        positions = sorted((each.flushed or 0 for each in slots), reverse=True)
+        return min(positions[strangers], max(subscribed))
 
     def advice(self, lsn: int) -> str:
         """What to do if no second server has confirmed the position ``lsn``."""
         for each in self.receivers:
-            if each.is_connected and (each.flushed is None or each.flushed >= lsn):
+            if each.reader is not None and (each.flushed is None or each.flushed >= lsn):
                 what = f"This role cannot tell whether {each.name} is a replica or a region that has it"
                 return f"{what}. If it is one, grant the role pg_read_all_stats"
-        if absent := sorted(each.name for each in self.receivers if not each.is_connected):
+        if absent := sorted(each.name for each in self.receivers if each.reader is None):
             what = f"Nothing reads the slots {', '.join(absent)}"
             remedy = "Bring their readers back; check_setup() finds a stopped subscription"
             return f"{what}. {remedy}. Drop a slot only if its reader will never return"

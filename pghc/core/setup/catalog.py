@@ -219,6 +219,7 @@ ROLES = """
 select quote_ident(rolname) as name, rolcanlogin as login,
        rolname = session_user or coalesce(rolcanlogin and not rolsuper
            and has_table_privilege(r.oid, to_regclass('public.chain'), 'insert'), false) as writer,
+       pg_has_role(r.oid, 'pg_read_all_stats', 'usage') as reads_stats,
        array(select unnest(setconfig) from pg_db_role_setting
              where setrole in (0, r.oid)
                and setdatabase in (0, (select oid from pg_database where datname = current_database()))

@@ -6,6 +6,7 @@ from itertools import permutations
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from ..support.subscriptions import is_named_like_subscription
 from .catalog import CHAIN, LAB_SCHEMA, PrimaryCatalog, literal
 from .report import Problem, listed
 from .rows import Publication, RelationKind
@@ -50,6 +51,7 @@ def check_links(primaries: Sequence[PrimaryCatalog], *, complete: bool) -> Itera
             yield from _report_missing_slot(stream)
         elif stream.subscription.enabled:
             should_run.append(stream)
+            yield from _check_reader_name(stream)
         yield from _check_rights(stream)
         yield from _check_subscription_options(stream)
         yield from _report_ignored_tables(stream)
@@ -247,6 +249,20 @@ def _report_missing_subscription(source: PrimaryCatalog, target: PrimaryCatalog)
 def _has_slot(stream: ReplicationStream) -> bool:
     slot = stream.source.slots.get(stream.subscription.slot or "")
     return slot is not None and not slot.lost
+
+
+def _check_reader_name(stream: ReplicationStream) -> Iterator[Problem]:
+    """Report the writing roles that cannot count the subscription as a second copy."""
+    source, target, subscription = stream
+    slot = source.slots[subscription.slot or ""]
+    reader = subscription.bare_name if slot.reader is None else slot.reader
+    if is_named_like_subscription(reader, slot.name):
+        return
+    for role in sorted(source.roles.values()):
+        if role.writer and not role.reads_stats:
+            what = f"The role {role.name} cannot tell the subscription {stream.name} of {target.node} from a feed"
+            effect = "Its writers would not count that region as a second copy."
+            yield source.problem("rights", f"{what} of changes. {effect}", f"grant pg_read_all_stats to {role.name}")
 
 
 def _report_missing_slot(stream: ReplicationStream) -> Iterator[Problem]:

@@ -80,6 +80,7 @@ class Role(NamedTuple):
     name: str
     login: bool
     writer: bool
+    reads_stats: bool  # it has pg_read_all_stats
     settings: list[str]  # such as "synchronous_commit=off"
 
 

@@ -1,6 +1,6 @@
-"""Which tables a primary receives from all others, and the note that tells its writers which tables all receive.
+"""What the writers and the operator's procedures know about subscriptions, such as the tables that all receive.
 
-``change_schema()`` reaches every primary, but not ZooKeeper. So it leaves that note in a comment on each primary.
+``change_schema()`` reaches every primary, but not ZooKeeper. So it notes those tables in a comment on each primary.
 """
 
 # ruff: noqa: S608 (the queries are joined from constants)
@@ -51,6 +51,14 @@ class Note(NamedTuple):
 
 def count_other_regions(db: Connection) -> int:
     return len(_run(db, LINKS))
+
+
+def is_named_like_subscription(reader: str | None, slot: str) -> bool:
+    """Whether the ``application_name`` of a slot's reader is a subscription's. An ordinary role sees no more of it.
+
+    Postgres names a slot after its subscription. Where PGHC does not, it names the subscription like ``from_eu_west``.
+    """
+    return reader is not None and (reader == slot or "from" in reader.split("_"))
 
 
 def read_note(db: Connection) -> Note:

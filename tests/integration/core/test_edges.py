@@ -27,7 +27,7 @@ FIRST = "select min(zk_id) from chain"
 
 def answer(end, *flushed, regions=0):
     """Of a primary whose log has this ``end``, with one replica for each of the positions ``flushed``."""
-    return Receivers("server", end, regions, [Receiver("replica", False, True, True, each) for each in flushed])
+    return Receivers("server", end, regions, [Receiver("replica", False, "", True, each) for each in flushed])
 
 
 @pytest.mark.parametrize(

@@ -326,7 +326,9 @@ def test_an_endless_statement_ends_with_the_time_out_and_frees_the_number(db):
 def test_a_transaction_is_acknowledged_only_once_a_replica_or_another_region_has_it(db, cluster):
     with db.hold(US):
         note(db.writer(US), "on a replica")
-        with replicas_away(cluster, US), pytest.raises(MaybeCommitted, match=f"{US}: .* no second server"):
+    with replicas_away(cluster, US):
+        note(db.writer(US), "in another region")
+        with db.hold(US), pytest.raises(MaybeCommitted, match=f"{US}: .* no second server"):
             note(db.writer(US, timeout=3), "on one disk")
     assert holders(db, "on one disk") == [US, EU, AP]
 

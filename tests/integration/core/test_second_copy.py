@@ -12,7 +12,7 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import partial
 from uuid import uuid4
 
@@ -237,8 +237,9 @@ def test_a_feed_of_changes_and_an_archive_of_the_log_do_not_count(operator, serv
     assert waiting.result()
 
 
-def test_a_feed_of_changes_does_not_stand_in_for_a_region_without_a_slot(operator, servers, stack, tmp_path):
-    db = operator.primaries[EU]
+@pytest.mark.parametrize("user", ["app", "postgres"])
+def test_a_feed_of_changes_does_not_stand_in_for_a_region_without_a_slot(operator, servers, stack, tmp_path, user):
+    db, writers = operator.primaries[EU], stack.enter_context(operator.connect(EU, user=user, dbname="postgres"))
     db.execute(
         f"""create subscription lost connection 'host=127.0.0.1 port={servers.ports["5501"]}' publication everything
             with (enabled = false, create_slot = false, slot_name = none, copy_data = false)"""
@@ -247,31 +248,70 @@ def test_a_feed_of_changes_does_not_stand_in_for_a_region_without_a_slot(operato
     feed = ["-S", "feed", "-d", "postgres", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
     feed += ["-o", "proto_version=1", "-o", "publication_names=everything"]
     stack.enter_context(slot(operator, "feed", "pgoutput"))
-    stack.enter_context(running(servers, "pg_recvlogical", *feed))
     with regions_cut_off(operator):
-        [(position,)] = db.execute("select pg_logical_emit_message(true, 'later', '')")
-        confirmed = "select from pg_replication_slots where slot_name = 'feed' and confirmed_flush_lsn > %s"
-        until("the feed has confirmed it", lambda: db.execute(confirmed, [position]).rowcount == 1, 50)
-        assert receivers_of(db).flushed() < db.execute("select %s::pg_lsn - '0/0'", [position]).fetchone()[0]
+        [(position,)] = db.execute("select pg_logical_emit_message(true, 'later', '') - '0/0'")
+        confirmed = "select from pg_replication_slots where slot_name = 'feed' and confirmed_flush_lsn - '0/0' > %s"
+        with running(servers, "pg_recvlogical", *feed):
+            until("the feed has confirmed it", lambda: db.execute(confirmed, [position]).rowcount == 1, 50)
+            assert receivers_of(writers).flushed() < position
+        until("the feed has left", lambda: db.execute(f"{confirmed} and not active", [position]).rowcount == 1, 50)
+        assert receivers_of(writers).flushed() < position
 
 
-def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(operator, servers, stack, tmp_path):
+@pytest.fixture
+def lone(operator, stack):
+    """A connection to the database "lone" of eu-west, which subscribes to nothing, and has the slot "feed"."""
     operator.primaries[EU].execute("create database lone")
     stack.callback(operator.primaries[EU].execute, "drop database lone with (force)")
-    connect = partial(operator.connect, dbname="lone")
-    db = stack.enter_context(connect(EU))
-    stack.enter_context(slot(operator, "replica_that_is_down"))
+    db = stack.enter_context(operator.connect(EU, dbname="lone"))
     install(db)
     db.execute("create publication changes for all tables")
     db.execute("select pg_create_logical_replication_slot('feed', 'pgoutput')")
     in_use = "select from pg_replication_slots where database = 'lone' and active"
     stack.callback(until, "the feed has ended", lambda: not db.execute(in_use).rowcount, 50)
+    return db
+
+
+def lone_writer(operator, user, timeout):
+    connect = partial(operator.connect, dbname="lone", user=user)
+    return Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=timeout)
+
+
+@pytest.mark.parametrize(("user", "remedy"), [("app", "pg_read_all_stats"), ("postgres", "replica_that_is_down")])
+def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(
+    operator, servers, stack, tmp_path, lone, user, remedy
+):
+    stack.enter_context(slot(operator, "replica_that_is_down"))
     feed = ["-S", "feed", "-d", "lone", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
     feed += ["-o", "proto_version=1", "-o", "publication_names=changes"]
     stack.enter_context(running(servers, "pg_recvlogical", *feed))
-    writer = Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=5)
-    with pytest.raises(MaybeCommitted, match="replica_that_is_down"), writer.transaction():
+    with pytest.raises(MaybeCommitted, match=remedy), lone_writer(operator, user, timeout=5).transaction():
         pass
+
+
+@pytest.mark.parametrize(
+    ("name", "user", "counts"),
+    [("feed", "app", True), ("from_eu_west", "app", True), ("mirror", "app", False), ("mirror", "postgres", True)],
+)
+def test_an_ordinary_role_recognises_a_subscription_by_its_name(operator, servers, stack, lone, name, user, counts):
+    operator.primaries[US].execute("create database mirror")
+    stack.callback(operator.primaries[US].execute, "drop database mirror with (force)")
+    mirror = stack.enter_context(operator.connect(US, dbname="mirror"))
+    install(mirror)
+    mirror.execute(
+        f"""create subscription {name} connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
+            publication changes with (slot_name = feed, create_slot = false, copy_data = false)"""
+    )
+    stack.callback(mirror.execute, f"drop subscription {name}")
+    until(
+        "it reads",
+        lambda: lone.execute("select from pg_replication_slots where slot_name = 'feed' and active").rowcount,
+        50,
+    )
+    outcome = nullcontext() if counts else pytest.raises(MaybeCommitted, match="grant the role pg_read_all_stats")
+    with outcome, lone_writer(operator, user, timeout=60 if counts else SHORT).transaction():
+        pass
+    assert not counts or mirror.execute("table chain").rowcount == 1
 
 
 def test_unused_slots_hide_the_regions_only_from_a_role_that_cannot_identify_them(operator):

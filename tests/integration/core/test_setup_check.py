@@ -604,6 +604,22 @@ def test_a_second_stream_from_one_primary_is_merged_into_the_first(mesh):
     mesh.replicates("insert into account values (1, 1)", "account")
 
 
+def test_a_writing_role_must_be_able_to_recognise_each_subscription(mesh):
+    mesh.begin(f"{ACCOUNT}; grant insert on chain to app")
+    mesh.passes()
+    mesh.db[EU].execute(f"{FROM_US} rename to mirror")
+    until(
+        "it has its new name",
+        lambda: mesh.rows(US, "select from pg_stat_replication where application_name = 'mirror'"),
+    )
+    mesh.stack.callback(mesh.db[US].execute, "revoke pg_read_all_stats from app")
+    report = mesh.check()
+    assert [(each.node, each.repair) for each in report.problems] == [(US, ("grant pg_read_all_stats to app",))]
+    assert "app cannot tell the subscription mirror of eu-west" in str(report)
+    mesh.repair(report)
+    mesh.passes()
+
+
 def test_a_lost_slot_is_made_again_only_if_no_entry_is_lost(mesh):
     mesh.begin()
     mesh.db[EU].execute(f"{FROM_US} disable")
