@@ -46,6 +46,42 @@ def test_the_wait_ends_exactly_when_a_second_server_has_the_transaction(answers,
     assert receipt.is_decided() is is_confirmed
 
 
+def slot(reader, flushed, is_logical=True):
+    """As an ordinary role sees it, which cannot identify the ``reader``."""
+    return Receiver("slot", is_logical, reader, None, flushed)
+
+
+@pytest.mark.parametrize(
+    ("slots", "flushed"),
+    [
+        pytest.param([slot("from_us", 1), slot("from_ap", 2)], 2, id="the faster of two regions counts"),
+        pytest.param([slot("from_us", 1)], 1, id="one region counts while the others have no slot"),
+        pytest.param([slot("from_us", 1), slot("feed", 2)], 1, id="a feed does not replace a region's slot"),
+        pytest.param(
+            [slot(f"from_{n}", n) for n in (1, 2, 3, 4)], 3, id="one of four slots is not of the three regions"
+        ),
+        pytest.param([slot("from_us", None), slot("from_ap", 2)], 2, id="a slot has no position yet"),
+        pytest.param([slot("own_from_us", 1)], 1, id="the word 'from' may stand anywhere in the name"),
+        pytest.param([slot("fromage", 1)], 0, id="a part of another word does not count"),
+        pytest.param([slot("slot", 1, is_logical=False)], 0, id="an archive that is named after its slot is no region"),
+    ],
+)
+def test_an_ordinary_role_infers_what_a_region_has_from_the_slots_and_their_readers(slots, flushed):
+    assert Receivers("server", 4, 3, slots).flushed() == flushed
+
+
+@pytest.mark.parametrize(
+    ("receiver", "advice"),
+    [
+        pytest.param(slot(None, 2), "Nothing reads the slots", id="the reader has confirmed it and left"),
+        pytest.param(slot("", 2), "This role cannot tell", id="a reader without a name has confirmed it"),
+        pytest.param(slot("", 1), "Check the replicas", id="a reader without a name lags"),
+    ],
+)
+def test_the_advice_tells_a_slot_without_a_reader_from_a_reader_without_a_name(receiver, advice):
+    assert Receivers("server", 2, 2, [receiver]).advice(2).startswith(advice)
+
+
 def test_an_answer_does_not_confirm_a_transaction_that_has_committed_after_the_question(monkeypatch):
     def ask(*_):
         observer._waiting.add(late)

@@ -8,11 +8,12 @@ import random
 import re
 import shutil
 import signal
+import struct
 import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, nullcontext, suppress
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from functools import partial
 from uuid import uuid4
 
@@ -312,6 +313,35 @@ def test_an_ordinary_role_recognises_a_subscription_by_its_name(operator, server
     with outcome, lone_writer(operator, user, timeout=60 if counts else SHORT).transaction():
         pass
     assert not counts or mirror.execute("table chain").rowcount == 1
+
+
+@pytest.mark.parametrize(
+    ("command", "is_in_mesh", "applied", "counts"),
+    [
+        pytest.param("{}, origin 'none')", True, 1, True, id="as a region does"),
+        pytest.param("{}, origin 'any')", False, 1, True, id="the subscriber of a lone primary may take any origin"),
+        pytest.param("{}, origin 'any')", True, 1, False, id="a subscriber to a mesh that takes any origin"),
+        pytest.param("{}, origin 'none')", True, 0, False, id="a feed that applies nothing"),
+        pytest.param(" {})", False, 1, False, id="a feed that indents its command"),
+    ],
+)
+def test_a_reader_is_identified_only_if_it_asks_and_reports_like_a_region(
+    operator, servers, stack, lone, command, is_in_mesh, applied, counts
+):
+    if is_in_mesh:
+        lone.execute(
+            f"""create subscription lost connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
+                publication changes with (enabled = false, create_slot = false, slot_name = none, copy_data = false)"""
+        )
+        stack.callback(lone.execute, "drop subscription lost")
+    start = """START_REPLICATION SLOT feed LOGICAL 0/0 (proto_version '1', publication_names '"changes"'"""
+    with closing(psycopg.connect(lone.info.dsn, password=password(servers), replication="database")) as reader:
+        reader.pgconn.exec_(command.format(start).encode())
+        reader.pgconn.put_copy_data(struct.pack("!cQQQQ?", b"r", 1, 0, applied, 0, False))  # a status update
+        reader.pgconn.flush()
+        reported = "select from pg_stat_replication where write_lsn = '0/1'"
+        until("it has reported", lambda: lone.execute(reported).rowcount, 50)
+        assert any(each.is_identified for each in receivers_of(lone).receivers) is counts
 
 
 def test_unused_slots_hide_the_regions_only_from_a_role_that_cannot_identify_them(operator):

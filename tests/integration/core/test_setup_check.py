@@ -620,6 +620,34 @@ def test_a_writing_role_must_be_able_to_recognise_each_subscription(mesh):
     mesh.passes()
 
 
+def unrecognising_roles(mesh):
+    return [each.what.split(" cannot tell")[0] for each in mesh.check(timeout=1).problems if each.kind == "rights"]
+
+
+@pytest.mark.parametrize("name", ["mirror", ""])
+def test_the_writers_of_the_source_recognise_a_subscription_by_the_name_of_its_connection(mesh, name):
+    mesh.begin()
+    mesh.db[US].execute('grant insert on chain to app, "The Owner"')
+    mesh.db[US].execute("grant pg_read_all_stats to app with inherit false")  # which gives its sessions nothing
+    mesh.stack.callback(mesh.db[US].execute, "revoke pg_read_all_stats from app")
+    address = f"{mesh.db[US].info.dsn} password={mesh.server.password} application_name={name}"
+    mesh.db[EU].execute(f"{FROM_US} connection '{address}'")
+    until("it reads", lambda: mesh.rows(US, f"select from pg_stat_replication where application_name = '{name}'"))
+    assert unrecognising_roles(mesh) == ['The role "The Owner"', "The role app"]
+
+
+def test_a_subscription_that_cannot_connect_is_recognised_by_its_own_name_unless_it_is_disabled(mesh):
+    mesh.begin(f"{ACCOUNT}; grant insert on chain to app")
+    mesh.db[EU].execute(f"{FROM_US} connection '{mesh.db[US].info.dsn} password=wrong'")
+    unread = f"select from pg_replication_slots where slot_name = '{link(US, EU)}' and not active"
+    until("nothing reads the slot", lambda: mesh.rows(US, unread))
+    assert unrecognising_roles(mesh) == []
+    mesh.db[EU].execute(f"{FROM_US} rename to mirror")
+    assert unrecognising_roles(mesh) == ["The role app"]
+    mesh.db[EU].execute("alter subscription mirror disable")
+    assert unrecognising_roles(mesh) == []
+
+
 def test_a_lost_slot_is_made_again_only_if_no_entry_is_lost(mesh):
     mesh.begin()
     mesh.db[EU].execute(f"{FROM_US} disable")
