@@ -120,23 +120,23 @@ SERVER = "extract(epoch from pg_postmaster_start_time())::text"
 #: The first columns of `Receivers`, and those of each `Receiver`.
 RECEIVERS = f"""
 with publications as (
-    select pubname from pg_publication p where puballtables
+    select '"' || replace(replace(pubname, '"', '""'), '''', '''''') || '"' as quoted
+    from pg_publication p where puballtables
         or exists (select from pg_publication_rel where prpubid = p.oid and prrelid = 'public.chain'::regclass)
         or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = 'public'::regnamespace)),
 mesh (regions) as (select count(*) from pg_subscription_rel where srrelid = 'public.chain'::regclass),
 senders as (
     -- Only a subscription asks for an origin in these words. That of a lone primary may ask for any
     select r.*, a.datid, a.query,
-        query like '%origin ''none''%' or regions = 0 and query like '%origin ''any''%' as subscribes
+        (query like '%origin ''none''%' or regions = 0 and query like '%origin ''any''%')
+            and exists (select from publications where strpos(query, quoted) > 0) as takes_chain
     from pg_stat_replication r join pg_stat_activity a using (pid), mesh),
 receivers as (
-    select slot_name::text, true, application_name,
-        subscribes and replay_lsn is not null
-            and exists (select from publications where strpos(query, '"' || pubname || '"') > 0),
+    select slot_name::text, true, application_name, takes_chain and replay_lsn is not null,
         (confirmed_flush_lsn - '0/0')::bigint
     from pg_replication_slots left join senders on pid = active_pid
     where database = current_database() and plugin = 'pgoutput' and not temporary and exists (select from publications)
-        and (query like 'START_REPLICATION%' and not subscribes) is not true  -- a visible feed of changes
+        and (query like 'START_REPLICATION%' and not takes_chain) is not true  -- a visible stranger
     union all
     select coalesce(slot_name, application_name), false, application_name,
         -- Only a replica replays, holds back the vacuum, or has that default name
@@ -175,7 +175,14 @@ class Receivers(NamedTuple):
     def flushed(self) -> int:
         """The position up to which a second server certainly has the log."""
         positions = [each.flushed or 0 for each in self.receivers if each.is_identified]
-        return max([*positions, self._flushed_by_some_region()])
+        inferred = self._flushed_by_some_region() if self.regions else self._flushed_by_all_subscribers()
+        return max([*positions, inferred])
+
+    def _flushed_by_all_subscribers(self) -> int:
+        """Of a lone primary. If all its slots confirm, a subscriber is among them, or there is none to wait for."""
+        if not all(each.is_logical for each in self.receivers):
+            return 0  # there is a replica to wait for
+        return min((each.flushed or 0 for each in self.receivers), default=0)
 
     def _flushed_by_some_region(self) -> int:
         """What follows from the slots' number and names, for a role that cannot identify their readers."""
@@ -185,7 +192,7 @@ class Receivers(NamedTuple):
         if not subscribed:
             return 0
         # Each region has one slot. So if more slots confirm a position than there are strangers, one is a region's.
-        strangers = max(len(slots) - max(self.regions, 1), 0)
+        strangers = max(len(slots) - self.regions, 0)
         positions = sorted((each.flushed or 0 for each in slots), reverse=True)
         return min(positions[strangers], max(subscribed))
 
@@ -197,7 +204,7 @@ class Receivers(NamedTuple):
                 return f"{what}. If it is one, grant the role pg_read_all_stats"
         if absent := sorted(each.name for each in self.receivers if each.reader is None):
             what = f"Nothing reads the slots {', '.join(absent)}"
-            remedy = "Bring their readers back; check_setup() finds a stopped subscription"
+            remedy = "Bring their readers back; check_setup() finds a stopped subscription or a missing slot"
             return f"{what}. {remedy}. Drop a slot only if its reader will never return"
         return "Check the replicas of this primary, and the subscriptions to it"
 

@@ -51,10 +51,11 @@ def check_links(primaries: Sequence[PrimaryCatalog], *, complete: bool) -> Itera
             yield from _report_missing_slot(stream)
         elif stream.subscription.enabled:
             should_run.append(stream)
-            yield from _check_reader_name(stream)
         yield from _check_rights(stream)
         yield from _check_subscription_options(stream)
         yield from _report_ignored_tables(stream)
+    for source in primaries:
+        yield from _check_reader_names(source, [stream for stream in should_run if stream.source is source])
     yield from check_streams(should_run)
 
 
@@ -251,18 +252,19 @@ def _has_slot(stream: ReplicationStream) -> bool:
     return slot is not None and not slot.lost
 
 
-def _check_reader_name(stream: ReplicationStream) -> Iterator[Problem]:
-    """Report the writing roles that cannot count the subscription as a second copy."""
-    source, target, subscription = stream
-    slot = source.slots[subscription.slot or ""]
-    reader = subscription.bare_name if slot.reader is None else slot.reader
-    if is_named_like_subscription(reader, slot.name):
-        return
+def _check_reader_names(source: PrimaryCatalog, streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
+    """Report the writing roles of ``source`` that cannot count one of its ``streams`` as a second copy."""
+    unrecognised = []
+    for _, target, subscription in streams:
+        slot = source.slots[subscription.slot or ""]
+        if not is_named_like_subscription(subscription.bare_name if slot.reader is None else slot.reader, slot.name):
+            unrecognised.append(target.node)
     for role in sorted(source.roles.values()):
-        if role.writer and not role.reads_stats:
-            what = f"The role {role.name} cannot tell the subscription {stream.name} of {target.node} from a feed"
-            effect = "Its writers would not count that region as a second copy."
-            yield source.problem("rights", f"{what} of changes. {effect}", f"grant pg_read_all_stats to {role.name}")
+        if unrecognised and role.writer and not role.reads_stats:
+            what = f"The role {role.name} cannot tell a subscription from a feed of changes."
+            effect = f"Its writers would not count {listed(unrecognised)} as a second copy."
+            grant = f"grant pg_read_all_stats to {role.name} with inherit true"
+            yield source.problem("rights", f"{what} {effect}", grant)
 
 
 def _report_missing_slot(stream: ReplicationStream) -> Iterator[Problem]:

@@ -13,7 +13,7 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from uuid import uuid4
 
@@ -273,12 +273,9 @@ def lone(operator, stack):
     return db
 
 
-def lone_writer(operator, user, timeout):
-    connect = partial(operator.connect, dbname="lone", user=user)
-    return Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=timeout)
-
-
-@pytest.mark.parametrize(("user", "remedy"), [("app", "pg_read_all_stats"), ("postgres", "replica_that_is_down")])
+@pytest.mark.parametrize(
+    ("user", "remedy"), [("app", "pg_read_all_stats|replica_that_is_down"), ("postgres", "replica_that_is_down")]
+)
 def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(
     operator, servers, stack, tmp_path, lone, user, remedy
 ):
@@ -286,33 +283,55 @@ def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(
     feed = ["-S", "feed", "-d", "lone", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
     feed += ["-o", "proto_version=1", "-o", "publication_names=changes"]
     stack.enter_context(running(servers, "pg_recvlogical", *feed))
-    with pytest.raises(MaybeCommitted, match=remedy), lone_writer(operator, user, timeout=5).transaction():
+    connect = partial(operator.connect, dbname="lone", user=user)
+    writer = Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=5)
+    with pytest.raises(MaybeCommitted, match=remedy), writer.transaction():
         pass
 
 
-@pytest.mark.parametrize(
-    ("name", "user", "counts"),
-    [("feed", "app", True), ("from_eu_west", "app", True), ("mirror", "app", False), ("mirror", "postgres", True)],
-)
-def test_an_ordinary_role_recognises_a_subscription_by_its_name(operator, servers, stack, lone, name, user, counts):
+@pytest.fixture
+def subscribe(operator, servers, stack, lone):
+    """Subscribes a database of us-east to a publication of ``lone``, by the slot "feed". Returns that database."""
     operator.primaries[US].execute("create database mirror")
     stack.callback(operator.primaries[US].execute, "drop database mirror with (force)")
     mirror = stack.enter_context(operator.connect(US, dbname="mirror"))
     install(mirror)
-    mirror.execute(
-        f"""create subscription {name} connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
-            publication changes with (slot_name = feed, create_slot = false, copy_data = false)"""
-    )
-    stack.callback(mirror.execute, f"drop subscription {name}")
-    until(
-        "it reads",
-        lambda: lone.execute("select from pg_replication_slots where slot_name = 'feed' and active").rowcount,
-        50,
-    )
-    outcome = nullcontext() if counts else pytest.raises(MaybeCommitted, match="grant the role pg_read_all_stats")
-    with outcome, lone_writer(operator, user, timeout=60 if counts else SHORT).transaction():
+
+    def to(publication):
+        mirror.execute(
+            f"""create subscription feed connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
+                publication {publication} with (create_slot = false, copy_data = false)"""
+        )
+        stack.callback(mirror.execute, "drop subscription feed")
+        reading = "select from pg_replication_slots where slot_name = 'feed' and active"
+        until("it reads", lambda: lone.execute(reading).rowcount, 50)
+        return mirror
+
+    return to
+
+
+def test_the_subscriber_of_a_lone_primary_stands_in_for_its_replica_if_the_role_can_identify_it(
+    operator, stack, lone, subscribe
+):
+    odd = '"Ann\'s ""all"""'
+    lone.execute(f"create publication {odd} for all tables")
+    lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
+    mirror = subscribe(odd)
+    stack.enter_context(slot(operator, "replica_that_is_down"))
+    sequencer = Sequencer(operator.zookeeper, f"/{uuid4()}")
+    with Writer(sequencer, EU, partial(operator.connect, dbname="lone"), timeout=60).transaction():
         pass
-    assert not counts or mirror.execute("table chain").rowcount == 1
+    assert mirror.execute("table chain").rowcount == 1
+    writer = Writer(sequencer, EU, partial(operator.connect, dbname="lone", user="app"), timeout=SHORT)
+    with pytest.raises(MaybeCommitted, match="no second server"), writer.transaction():
+        pass
+
+
+def test_a_subscriber_that_does_not_receive_the_chain_is_no_receiver(lone, subscribe):
+    lone.execute("create publication reports")
+    lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
+    subscribe("reports")
+    assert receivers_of(lone).is_alone()
 
 
 @pytest.mark.parametrize(

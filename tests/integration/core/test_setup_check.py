@@ -612,10 +612,11 @@ def test_a_writing_role_must_be_able_to_recognise_each_subscription(mesh):
         "it has its new name",
         lambda: mesh.rows(US, "select from pg_stat_replication where application_name = 'mirror'"),
     )
-    mesh.stack.callback(mesh.db[US].execute, "revoke pg_read_all_stats from app")
+    mesh.db[US].execute("alter role app noinherit")
+    mesh.stack.callback(mesh.db[US].execute, "alter role app inherit; revoke pg_read_all_stats from app")
     report = mesh.check()
-    assert [(each.node, each.repair) for each in report.problems] == [(US, ("grant pg_read_all_stats to app",))]
-    assert "app cannot tell the subscription mirror of eu-west" in str(report)
+    assert found(report) == {(US, "rights")}
+    assert "would not count eu-west as a second copy" in str(report)
     mesh.repair(report)
     mesh.passes()
 
