@@ -179,13 +179,13 @@ class Receivers(NamedTuple):
         return max([*positions, inferred])
 
     def _flushed_by_all_subscribers(self) -> int:
-        """Of a lone primary. If all its slots confirm, a subscriber is among them, or there is none to wait for."""
+        """The position that all slots of a lone primary have confirmed. If it has a subscriber, that is among them."""
         if not all(each.is_logical for each in self.receivers):
             return 0  # there is a replica to wait for
         return min((each.flushed or 0 for each in self.receivers), default=0)
 
     def _flushed_by_some_region(self) -> int:
-        """What follows from the slots' number and names, for a role that cannot identify their readers."""
+        """The position that a role can infer from the slots' number and names, if it cannot identify their readers."""
         slots = [each for each in self.receivers if each.is_logical]
         # A feed of changes must not count in place of a region whose slot was dropped.
         subscribed = [each.flushed or 0 for each in slots if is_named_like_subscription(each.reader, each.name)]

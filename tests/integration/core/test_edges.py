@@ -64,7 +64,7 @@ def slot(reader, flushed, is_logical=True):
         pytest.param([slot("own_from_us", 1)], 1, id="the word 'from' may stand anywhere in the name"),
         pytest.param([slot("slot", 1)], 1, id="a subscription is named like its slot"),
         pytest.param([slot("fromage", 1)], 0, id="a part of another word does not count"),
-        pytest.param([slot("slot", 1, is_logical=False)], 0, id="an archive that is named after its slot is no region"),
+        pytest.param([slot("slot", 1, is_logical=False)], 0, id="an archive named after its slot does not count"),
     ],
 )
 def test_an_ordinary_role_infers_what_a_region_has_from_the_slots_and_their_readers(slots, flushed):
@@ -77,7 +77,7 @@ def test_an_ordinary_role_infers_what_a_region_has_from_the_slots_and_their_read
         pytest.param([slot(None, 2)], 2, id="a feed that polls does not stop it"),
         pytest.param([slot("feed", 2), slot("from_us", 1)], 1, id="any of the readers may be the subscriber"),
         pytest.param([slot("feed", 2), slot(None, None)], 0, id="a slot has no position yet"),
-        pytest.param([slot("slot", 2), slot(None, 1, is_logical=False)], 0, id="no name stands in for a replica"),
+        pytest.param([slot("slot", 2), slot(None, 1, is_logical=False)], 0, id="no name replaces a replica"),
     ],
 )
 def test_a_lone_primary_waits_for_its_replica_or_else_for_all_slots(slots, flushed):
