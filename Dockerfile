@@ -14,9 +14,16 @@ ENV PATH=/opt/lab/bin:/opt/postgres/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/
 # If your network inspects TLS, let the image trust it: --build-arg CERTIFICATES="$(cat proxy.crt)"
 ARG CERTIFICATES=
 ARG PIP_CERT=/etc/ssl/certs/ca-certificates.crt
-COPY requirements/image.txt /src/requirements/
+# Debian's Python is too old, and only fetches that of conda-forge. Its bytecode arrives out of date
+COPY .python-version requirements/python.txt scripts/install/fetch_python.py /src/
 RUN printf '%s\n' "$CERTIFICATES" >> $PIP_CERT \
- && python3 -m venv /opt/lab \
+ && python3 -m venv /src/fetcher \
+ && /src/fetcher/bin/pip install --quiet --no-cache-dir --no-deps --require-hashes --requirement /src/python.txt \
+ && /src/fetcher/bin/python /src/fetch_python.py "$(cat /src/.python-version)" /opt/python $PIP_CERT \
+ && /opt/python/bin/python3 -m compileall -q -j 0 /opt/python/lib/python3.?? \
+ && rm -r /src
+COPY requirements/image.txt /src/requirements/
+RUN /opt/python/bin/python3 -m venv /opt/lab \
  && pip install --quiet --no-cache-dir --no-deps --require-hashes --requirement /src/requirements/image.txt
 
 # PGHC fetches Postgres and ZooKeeper as it does for any user. Postgres stays where it is, because its programs contain their path

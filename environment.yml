@@ -4,11 +4,11 @@ name: pghc
 channels:
   - conda-forge
 dependencies:
-  - python>=3.11
+  - python>=3.15
   - pip
   - make
   - postgresql=18
-  - openjdk>=17
+  - openjdk>=25
   - pip:
       - --editable .[lab]
       # to run the lessons under testbook: pytest tests/notebooks

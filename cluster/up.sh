@@ -153,7 +153,7 @@ build_node_image() { # build_node_image CODE MESSAGE: of the failed pull. A buil
   remedies=("Behind a proxy, the engine needs the proxy in its own settings: https://docs.docker.com/engine/daemon/proxy/"
     "Without a network, carry ${stock%@*} here with docker save and docker load, and give it as --node-image.")
   command -v apt-get >/dev/null || fail "$what" "${remedies[@]}"
-  command -v go >/dev/null || fail "$what" "${remedies[@]}" "With Go 1.26 or later (https://go.dev/dl), cluster/up.sh builds a node image."
+  command -v go >/dev/null || fail "$what" "${remedies[@]}" "With Go 1.27 or later (https://go.dev/dl), cluster/up.sh builds a node image."
   [ "$(id -u)" = 0 ] || fail "$what" "${remedies[@]}" "Or build one, once: sudo --preserve-env=HOME,PGHC_CACHE env PATH=\"\$PATH\" cluster/node-image/build.sh"
   step "no registry answers, so the node image is built here. This takes about 10 minutes, once"
   run timeout 7200 "$here/node-image/build.sh" > "$work/built" || exit 2

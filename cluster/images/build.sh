@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Build the lab's three images with the current Docker engine and print their names. Each tag is a hash of the image's content.
-# Postgres from conda-forge, ZooKeeper's jars and the Python packages are fetched on this machine, with its proxy or mirror, and the
-# build only copies them. Inside a build, only Debian's packages are fetched. Neither a registry nor BuildKit is needed.
+# Postgres and Python from conda-forge, ZooKeeper's jars and the Python packages are fetched on this machine, with its proxy or
+# mirror, and the build only copies them. Inside a build, only Debian's packages are fetched. Neither a registry nor BuildKit is needed.
 . "$(dirname "$0")/../surroundings.sh"
 need_tools "$@"
 set -euo pipefail
@@ -9,6 +9,7 @@ cd "$(dirname "$0")"
 . ./builder.sh
 here=$PWD root=$(cd ../.. && pwd)
 python=$root/.venv/bin/python
+python_version=$(cat "$root/.python-version")
 cache=$PGHC_CACHE/images
 choose_builder
 
@@ -21,14 +22,14 @@ case $(docker version --format '{{.Server.Arch}}') in
   *) fail "the images cannot be built for this engine's architecture" "Use an engine on x86_64 or aarch64." ;;
 esac
 
-wheels() { # wheels DIRECTORY: the pods' locked packages for Debian's Python 3.13, unpacked there unless they are there
+wheels() { # wheels DIRECTORY: the pods' locked packages, unpacked there unless they are there
   local target=$1
-  "$python" "$here/locked.py" > "$target.txt"
+  { echo "# Python $python_version"; "$python" "$here/locked.py"; } > "$target.txt"
   if cmp -s "$target.txt" "$target.$machine.done"; then return; fi
   say "fetching $(grep -c == "$target.txt") Python packages"
   rm -rf "$target"
   PIP_USER=0 "$python" -m pip --disable-pip-version-check install --quiet --no-compile --no-deps --target "$target" --requirement "$target.txt" \
-    --require-hashes --only-binary :all: --implementation cp --python-version 3.13 \
+    --require-hashes --only-binary :all: --implementation cp --python-version "$python_version" \
     --platform "manylinux_2_28_$machine" --platform "manylinux_2_17_$machine" --platform "manylinux2014_$machine"
   mv "$target.txt" "$target.$machine.done"
 }
@@ -57,9 +58,9 @@ context() { # context NAME: an empty build directory with the image's own files 
 say "collecting the servers' programs"
 context postgres
 context zookeeper
-"$python" "$here/servers.py" "$conda_platform" "$cache/context/postgres/postgres" "$cache/context/zookeeper/jars"
-
 context pghc
+"$python" "$here/servers.py" "$conda_platform" "$python_version" "$cache/context"
+
 wheels "$cache/pghc"
 cp -r "$cache/pghc" "$cache/context/pghc/packages"
 rm -rf "$cache"/context/pghc/packages/{bin,*.dist-info/RECORD} # they depend on the checkout's path, and so would the tag

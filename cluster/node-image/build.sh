@@ -62,7 +62,7 @@ compile() { # compile MODULE PACKAGE: a program of modules/. Go's own lines are 
   local log=$cache/compile.log
   say "compiling $1, which takes some minutes"
   go -C "$here/modules/$1" build -mod=mod -trimpath -gcflags all=-dwarf=false -ldflags "-s -w" -o "$bin/$1" "$2" > "$log" 2>&1 ||
-    fail "Go could not compile $1: $(tail -n 3 "$log")" "It must be Go 1.26 or later. Its messages are in $log."
+    fail "Go could not compile $1: $(tail -n 3 "$log")" "It must be Go 1.27 or later. Its messages are in $log."
 }
 
 binaries() { # the programs of a node: those of Kubernetes in $kubernetes_bin, the others in $bin

@@ -5,7 +5,7 @@
 # This needs Node.js with npm, which fetches Biome into its own cache. Users of PGHC need neither.
 set -eu
 cd "$(dirname "$0")/../.."
-version=2.6.11
+version=2.6.13
 if ! command -v npm >/dev/null; then
     echo "The JavaScript was not checked, because npm is missing. Install Node.js (on Debian: apt install npm)." >&2
     if [ -n "${CI:-}" ]; then exit 2; fi

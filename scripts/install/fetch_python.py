@@ -18,7 +18,7 @@ from rattler.networking import RetryMiddleware
 _SECONDS = 1800
 _REMEDY = """\
 Check the free disk space and the network. Set HTTPS_PROXY to your proxy, PGHC_CONDA_CHANNEL to the address of a mirror,
-or SSL_CERT_FILE to your organisation's certificates. Or install Python 3.11 or later yourself."""
+or SSL_CERT_FILE to your organisation's certificates. Or install Python 3.15 or later yourself."""
 
 
 async def _fetch(version: str, target: Path, certificates: str) -> None:

@@ -1,11 +1,11 @@
 #!/bin/sh
 # Resolves the newest versions that pyproject.toml allows and locks them, with the hashes of every file of a version,
-# for Python 3.11 and later on Linux and macOS. Takes uv from $UV, PATH or .venv. No index or download address is recorded.
+# for Python 3.15 and later on Linux and macOS. Takes uv from $UV, PATH or .venv. No index or download address is recorded.
 # Options go to uv: `scripts/install/lock.sh --upgrade` takes newer versions, without it only what must change changes.
 set -eu
 cd "$(dirname "$0")/../.."
 PATH=$PATH:$PWD/.venv/bin
-oldest=3.11
+oldest=3.15
 resolve() {
     "${UV:-uv}" pip compile --quiet --universal --python-version "$oldest" --generate-hashes --constraint requirements/constraints.in \
         --no-emit-index-url --no-emit-find-links --custom-compile-command scripts/install/lock.sh "$@"

@@ -2,8 +2,8 @@
 # macOS comes with Python 3.9, and Ubuntu 22.04 with 3.10 and without pip.
 # shellcheck shell=sh disable=SC2154  # venv.sh sets scratch
 
-# Ubuntu 22.04's package python3.11 is a release candidate
-new_enough() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11, 0, "final"))' 2>/dev/null; }
+# A distribution may ship a release candidate
+new_enough() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 15, 0, "final"))' 2>/dev/null; }
 can_fetch() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; }
 
 # Where venv.sh has made the environment, or nothing if it is the user's own. Its programs contain that path
@@ -21,7 +21,7 @@ choose_python() { # sets python: one that is new enough, or else one that can fe
         # shellcheck disable=SC2086  # it may name several
         set -- $PYTHON
     else
-        set -- python3 python3.15 python3.14 python3.13 python3.12 python3.11 "${HOME:-}/miniforge3/bin/python3" python3.10 python3.9
+        set -- python3 python3.15 "${HOME:-}/miniforge3/bin/python3" python3.14 python3.13 python3.12 python3.11 python3.10 python3.9
     fi
     for fits in new_enough can_fetch; do
         for candidate; do
@@ -102,7 +102,7 @@ fetch_python() { # sets python to conda-forge's, which the old $python installs 
     fi
     # Machines may share a home, and the programs contain their own path
     pythons=$(cd "$pythons" && pwd)
-    version=3.13
+    version=3.15
     fetched=$pythons/$version-$(uname -s)-$(uname -m)-$(printf %s "$pythons" | cksum | cut -d ' ' -f 1)
     exec 8>>"$pythons/lock"
     "$python" scripts/install/wait_for_lock.py "fetches Python" <&8

@@ -46,7 +46,7 @@ is_finished() { included "$group" && is_usable; }
 
 make_environment() {
     if [ -L "$venv" ] || { [ -z "$(made_in)" ] && [ -n "$(find "$venv" ! -type d ! -name .gitignore 2>/dev/null | head -n 1)" ]; }; then
-        say "$venv is not a working environment of Python 3.11 or later, and PGHC did not make it there."
+        say "$venv is not a working environment of Python 3.15 or later, and PGHC did not make it there."
         say "Nothing was changed. Move it away or delete it, then try again."
         exit 2
     fi

@@ -120,7 +120,7 @@ def is_debugging() -> bool:
     """Whether a debugger is active. pdb counts as active from its first output to the end of the check."""
     if isinstance(getattr(sys.gettrace(), "__self__", None), Bdb):
         _was_seen.set()
-    if sys.version_info >= (3, 14) and sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID) == "bdbtracer":
+    if sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID) == "bdbtracer":
         _was_seen.set()
     return _was_seen.is_set()
 
@@ -135,8 +135,7 @@ def _is_at_breakpoint() -> bool:
 def offer_post_mortem(error: BaseException) -> None:
     """Let ``%debug`` and ``pdb.pm()`` find this exception, as if it had not been caught."""
     sys.last_type, sys.last_value, sys.last_traceback = type(error), error, error.__traceback__
-    if sys.version_info >= (3, 12):
-        sys.last_exc = error
+    sys.last_exc = error
 
 
 def _kernel() -> Any:

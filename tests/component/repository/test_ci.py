@@ -133,22 +133,30 @@ def test_a_new_user_has_no_root_no_git_and_no_utc(machine: Machine) -> None:
     machine.variables |= {"PATH": os.environ["PATH"], "PIP_CERT": "company.pem"}
     subprocess.run(["git", "init", "--quiet", machine.checkout], check=True, timeout=WAIT)
     program = 'id -u; date +%z; echo "${PATH%%:*}" "$PIP_CERT" "$HOME"; touch mine; ls -A; exit 7'
-    done = machine.run("../.ci/new-user", "--python", "3.13", "sh", "-c", program)
+    done = machine.run("../.ci/new-user", "--python", "3.15", "sh", "-c", program)
     assert done.returncode == 7, done.stderr
     user, zone, python, certificate, home, *files = done.stdout.split()
     assert user != "0"
-    assert (zone, python, certificate) == ("+0530", "/python=3.13/bin", "company.pem")
+    assert (zone, python, certificate) == ("+0530", "/python=3.15/bin", "company.pem")
     assert {"cluster", "mine"} <= set(files)
     assert ".git" not in files
     assert not Path(home).exists()
 
 
-def test_each_job_of_the_workflow_tests_its_own_python(stand_ins: Machine) -> None:
-    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["test"]
-    assert job["steps"][-1]["env"]["PYTHON"] == "python${{ matrix.python }}"
-    stand_ins.has("make", 'echo "$PYTHON"')
-    stand_ins.variables["PYTHON"] = "python3.13"
-    assert stand_ins.run("../.ci/run", "checks").stdout.startswith("python3.13\n")
+@pytest.mark.parametrize(
+    ("file", "words"),
+    [
+        ("pyproject.toml", 'requires-python = ">={}"'),
+        ("pghc/core/pyproject.toml", 'requires-python = ">={}"'),
+        ("environment.yml", "python>={}"),
+        ("scripts/install/python.sh", "version={}"),
+        ("scripts/install/lock.sh", "oldest={}"),
+        (".devcontainer/devcontainer.json", "python:{}"),
+    ],
+)
+def test_every_way_to_install_names_the_python_that_is_tested(file: str, words: str) -> None:
+    version = (ROOT / ".python-version").read_text().strip()
+    assert words.format(version) in (ROOT / file).read_text()
 
 
 @pytest.mark.parametrize(
