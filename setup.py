@@ -3,8 +3,6 @@
 An editable installation finds them in the checkout.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

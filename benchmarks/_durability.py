@@ -1,13 +1,12 @@
 """Gives every write of a benchmark the durability of `pghc.core`: it is acknowledged once a second server has it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import psycopg
 from psycopg import sql
+from psycopg.conninfo import make_conninfo
 
 from pghc.cluster.databases.lifecycle import subscription
 from pghc.core.support.opening import Connection
@@ -40,7 +39,7 @@ def synchronous_standbys(db: Database, topology: Topology) -> Iterator[None]:
 def connect_a_writer(address: dict[str, Any]) -> Connection:
     """A connection that does not wait for those standbys, because `pghc.core` waits for its second copy itself."""
     options = f"{address.get('options', '')} -c synchronous_commit=local"
-    return psycopg.connect(**address | {"options": options}, autocommit=True)
+    return psycopg.connect(make_conninfo(**address), options=options, autocommit=True)
 
 
 def _wait_for_a_standby(admin: Connection, region: str) -> None:

@@ -4,8 +4,6 @@ A request is one line of text, and costs one round trip. The server runs its sta
 connections, and answers after the commit. It has its own process, and the lab's proxy gives each region its delay.
 """
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import signal

@@ -4,8 +4,6 @@ Each is a writer with a ``write``, so it gets the same clients, processes and qu
 with their request ids. None deduplicates retries. `benchmarks.etcd_writer` has the third alternative.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from abc import ABC, abstractmethod

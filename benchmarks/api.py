@@ -6,8 +6,6 @@ machine; with 256 clients per region and the delays of the topology; and with 25
 Without --dir, the benchmark starts a cluster of its own and deletes it.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -6,8 +6,6 @@ In a mostly local load, only one write in twenty needs order. It goes to the con
 client's own row. A design with several primaries writes that row on the primary of the client's region.
 """
 
-from __future__ import annotations
-
 import math
 import multiprocessing
 import os
@@ -27,6 +25,7 @@ from typing import Any, NamedTuple
 
 import psycopg
 from kazoo.client import KazooClient
+from psycopg.conninfo import make_conninfo
 
 from pghc import core
 from pghc.core.support.opening import Connection
@@ -179,7 +178,7 @@ def _run_region(job: Job) -> Tally:
 
 
 def _connect(job: Job, node_id: str) -> Connection:
-    return psycopg.connect(**job.addresses[node_id] | {"application_name": APPLICATION}, autocommit=True)
+    return psycopg.connect(make_conninfo(**job.addresses[node_id]), application_name=APPLICATION, autocommit=True)
 
 
 def _connect_a_writer(job: Job, node_id: str) -> Connection:

@@ -1,7 +1,5 @@
 """Measure `lab.reset`, and creating and closing a database of your own, in the cluster of PGHC_DIR or PGHC_BACKEND."""
 
-from __future__ import annotations
-
 import statistics
 import time
 

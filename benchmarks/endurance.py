@@ -3,8 +3,6 @@
 Once a minute, the numbers that every primary has are forgotten, as the manual prescribes.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import time

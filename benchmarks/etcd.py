@@ -1,7 +1,5 @@
 """Measure the chain in etcd alone, and print one JSON object."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

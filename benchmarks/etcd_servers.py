@@ -5,8 +5,6 @@ one delay for everything that is sent to it. With three regions, these delays ca
 that of the topology.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -3,8 +3,6 @@
 `benchmarks.ladder` measures it if etcd is installed (Debian: ``apt-get install etcd-server``).
 """
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterator

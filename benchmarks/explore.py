@@ -1,7 +1,5 @@
 """How long `pghc explore` takes: for the shop under each replication, and for one order as the table grows."""
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import subprocess

@@ -5,8 +5,6 @@ at once. The benchmark prints the seconds from the loss, and from the promotion,
 append, and the longest pause in the other regions. It starts a cluster of its own and deletes it.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 import threading

@@ -5,8 +5,6 @@ differ at the end, or if a run of another writer is found valid. The diagnostics
 directory is printed.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import signal
@@ -76,7 +74,7 @@ def work(parent: Connection, directory: str, histories: Path) -> None:
                 what = f"{writer}, seed {seed}: no outcome: {error}"
                 outcome = Counter({"runs": 1, "without outcome": 1}), f"{writer:16} seed {seed:4}  no outcome", what
             parent.send(outcome)
-    except (EOFError, KeyboardInterrupt):
+    except EOFError, KeyboardInterrupt:
         pass
     finally:
         backend.down(purge=True)
@@ -103,7 +101,7 @@ class Job(Thread):
                     outcome: Outcome = here.recv()
                     self._outcomes.append(outcome)
                     print(outcome[1], *([f"  WRONG  {outcome[2]}"] if outcome[2] else []), sep="\n", flush=True)
-            except (Empty, EOFError, BrokenPipeError):  # no more tasks, or the process has ended
+            except Empty, EOFError, BrokenPipeError:  # no more tasks, or the process has ended
                 pass
             finally:
                 here.close()

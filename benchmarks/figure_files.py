@@ -1,7 +1,5 @@
 """Checks the file for a benchmark's figure before the run, and saves the figure after it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from matplotlib.backend_bases import FigureCanvasBase

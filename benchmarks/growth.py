@@ -5,8 +5,6 @@ the benchmark runs `broadcast` at saturation and `causal` with one client per re
 entries. Raw replicated COPY shows how fast the machine was at that time.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics

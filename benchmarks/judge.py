@@ -3,8 +3,6 @@
 The history is about a gigabyte. It is judged in a separate process, and no servers are needed.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import multiprocessing

@@ -4,8 +4,6 @@ All numbers of one table come from one run, because only their ratios mean somet
 verified, and a writer whose chain is not valid gets no rate. The benchmark starts a cluster of its own and deletes it.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics
@@ -323,7 +321,7 @@ def main() -> None:
     with own_cluster(load(arguments.topology)) as backend:
         start = {"start_s": time.monotonic() - began, "memory_mb": backend.status().memory / 2**20}
         bench = Bench(backend, arguments.seconds or (2.0 if arguments.quick else 5.0), say)
-        report = measure(bench, quick=arguments.quick) | start
+        report: dict[str, Any] = measure(bench, quick=arguments.quick) | start
     show(report)
     try:
         if arguments.json:

@@ -3,8 +3,6 @@
 This needs Chromium (scripts/install/browser.sh) and a running cluster.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Measure the size of the log in ZooKeeper while a writer runs. Truncation must keep it bounded."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

@@ -4,8 +4,6 @@ The times are CPU seconds of this process, so they leave out the servers' share.
 notebook does. A temporary cluster is started only if a chosen call needs one.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import math

@@ -5,8 +5,6 @@ writes to it and stops it. Every command must end in time, either with success o
 says what to do. Nothing may be left running. The exit code is 1 if a turn fails.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

@@ -6,8 +6,6 @@ with its outcome so far. The process ends with its input.
 Of PGHC, it imports only the core, so that it also runs on an earlier version.
 """
 
-from __future__ import annotations
-
 import ctypes
 import json
 import logging
@@ -122,7 +120,7 @@ def main() -> None:
     job: Job = json.loads(sys.stdin.readline())
     try:
         teller = Teller(job)
-    except (KazooTimeoutError, TimeoutError):  # no quorum: the next process tries again
+    except KazooTimeoutError, TimeoutError:  # no quorum: the next process tries again
         return
     ended = threading.Event()
     count = CLIENTS_OF_BATCHES if job["batches"] else CLIENTS

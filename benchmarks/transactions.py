@@ -12,8 +12,6 @@ each of which needs the result of the one before it.
 `pghc bench` uses `Transactions` and `Batches` from here, for which each append is an empty transaction.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 import time

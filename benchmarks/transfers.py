@@ -4,8 +4,6 @@
 acknowledged transfer is in every region once, no refused one is, no reader saw a wrong balance, and all regions agree.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

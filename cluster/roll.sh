@@ -48,7 +48,7 @@ for region in "${regions[@]}"; do
 done
 
 # Passwords pass through pipes only: never on a command line, in a file or in a log
-missing=$(printf %s "$there" | pghc once "$topology" --existing - --prefix "$prefix" "${certificate[@]}" "${nothing[@]}")
+missing=$(printf %s "$there" | pghc once "$topology" --existing --prefix "$prefix" "${certificate[@]}" "${nothing[@]}")
 while read -r region objects; do
   [ ! "$region" ] || printf %s "$objects" | k "$region" create -f - >/dev/null
 done <<< "$missing"

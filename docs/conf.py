@@ -1,7 +1,5 @@
 """Sphinx builds the pages that scripts/pages.py has gathered. It runs no notebook and fetches nothing."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -18,8 +18,6 @@ may still happen; only a retry with the same request id is safe. A timeout of a 
 distinction is from Maelstrom's error table.
 """
 
-from __future__ import annotations
-
 import sysconfig
 import traceback
 from pathlib import Path
@@ -105,7 +103,7 @@ def raised(error: BaseException) -> str:
     """Describe an error that a user's own code raised, with the line of that code."""
     theirs = users_frames(error)
     where = ""
-    # All code from `exec` has this file name. From 3.13 on, Python quotes the program of `python -c` for it
+    # All code from `exec` has this file name. Python quotes the program of `python -c` for it
     if theirs and theirs[-1].line and theirs[-1].filename != "<string>":
         separator = "\n" if "\n" in str(error) else ", "
         where = f"{separator}in line {theirs[-1].lineno}: {theirs[-1].line}"

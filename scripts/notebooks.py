@@ -6,8 +6,6 @@
 Execution times and paths of this machine are not stored. A hash tells which cells made the outputs.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Record the site's runs on real servers: ``scripts/record.py [NAME...]`` writes docs/recordings/NAME.jsonl.gz."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import shutil

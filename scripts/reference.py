@@ -1,7 +1,5 @@
 """Fill each row of the Python reference with the first sentence of its docstring: ``scripts/reference.py``."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from pathlib import Path

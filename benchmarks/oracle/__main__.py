@@ -1,7 +1,5 @@
 """Compare `pghc explore` with the model on generated programs. It fails for a wrong finding or a false pass."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """Gives one program to `explore` in one form, with and without the skipping of pairs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from itertools import combinations_with_replacement

@@ -1,7 +1,5 @@
 """The same operation of the model as SQL, as a function and as an application, with its numbers in many disguises."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -105,7 +103,7 @@ PLAIN: dict[str, InSql | InPython] = {
     "object": InPython(answered=lambda x: SimpleNamespace(x=x, id=uuid.uuid4(), at=datetime.now(UTC))),
     "application": InPython(connects=True),
 }
-FORMS = PLAIN | {
+FORMS: dict[str, InSql | InPython] = PLAIN | {
     "sql-hash": InSql("md5(random()::text || {})"),
     "sql-clock": InSql("clock_timestamp() + {} * interval '1 second'"),
     "sql-exception": InSql("md5(random()::text || {})", "undone('{}')"),

@@ -4,8 +4,6 @@ Three regions have a queue for each link, and every interleaving is tried. As in
 sends the whole row, a write of a missing row is skipped, and a duplicate insert blocks its link.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from functools import cache

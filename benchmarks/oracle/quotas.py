@@ -3,8 +3,6 @@
 Operation number n inserts an entry of kind n if its conditions hold. Each condition counts the entries of some kinds.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from itertools import product

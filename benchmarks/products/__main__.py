@@ -1,7 +1,5 @@
 """Compare the emulation of a product with the real one. The exit code is 1 if they disagree in any step."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """The plays of a comparison: the pairs of each case in every order, and random histories."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Plays a suite on the emulation and on the real product, and compares their rows after every step."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -2,8 +2,6 @@
 
 # ruff: noqa: S311, S608 (seeded inputs for a scratch server)
 
-from __future__ import annotations
-
 from random import Random
 
 from pghc.explore.model.schedule import Schedule, anywhere

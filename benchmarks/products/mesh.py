@@ -4,8 +4,6 @@ A transaction's first row goes to a gate table, which the other regions keep loc
 gate of `pghc explore` would not hold it.
 """
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection

@@ -1,7 +1,5 @@
 """A Postgres that can load a product. It is made once, in PGHC's cache. Nothing is installed, and no cluster starts."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """How each real product joins three regions, and how it continues after an error."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial

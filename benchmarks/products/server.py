@@ -1,7 +1,5 @@
 """A scratch Postgres that has loaded a real product. Like that of `pghc explore`, it disappears with its owner."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

@@ -2,8 +2,6 @@
 
 # ruff: noqa: S608 (the names come from Postgres' catalog, quoted)
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

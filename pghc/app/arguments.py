@@ -1,7 +1,5 @@
 """What a caller gives to an append, checked before anything is sent."""
 
-from __future__ import annotations
-
 import re
 import time
 from uuid import UUID

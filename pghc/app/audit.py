@@ -4,8 +4,6 @@ The databases recompute the links. Rows are read only to explain an anomaly. If 
 entry is equal, all entries before it are equal, too. So regions are compared by binary search.
 """
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence

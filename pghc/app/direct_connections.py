@@ -1,7 +1,5 @@
 """Single connections without a pool: to a Postgres server, or to a ZooKeeper server for a four-letter word."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Mapping
 from typing import Any

@@ -8,8 +8,6 @@ have no gaps, and continue across sessions, servers and segments::
     /pghc/log/s0000000001/n-0000000000                position 1: {"node_id": ..., "requests": ...}
 """
 
-from __future__ import annotations
-
 import json
 import re
 import struct
@@ -66,7 +64,7 @@ class Entry(NamedTuple):
                 found = tuple([b"-".join(each).decode() for each in groups])
             if NODE_ID.fullmatch(node_id):
                 return cls(node_id, found, fields.get("everywhere") is True)
-        except (ValueError, TypeError, KeyError, AttributeError, struct.error):
+        except ValueError, TypeError, KeyError, AttributeError, struct.error:
             pass
         return VOID
 

@@ -1,7 +1,5 @@
 """The state machine of each region: its state is a `Cursor`, and `fold` applies entries of the log to it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from itertools import takewhile
 from typing import NamedTuple

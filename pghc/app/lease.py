@@ -13,8 +13,6 @@ the chain, and the holder's writes cannot be judged.
 Leases are advisory. The log itself refuses writers that would order one chain in two ways.
 """
 
-from __future__ import annotations
-
 import getpass
 import json
 import os
@@ -343,5 +341,5 @@ def _user() -> str:
     """The login name of this process's user, or the numeric id if the user has no name."""
     try:
         return getpass.getuser()
-    except (KeyError, OSError):  # a container's user may have no name
+    except KeyError, OSError:  # a container's user may have no name
         return str(os.getuid())

@@ -1,7 +1,5 @@
 """The commands that messages advise, complete and as they can be typed where the message is read."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from errno import EDQUOT, ENOSPC

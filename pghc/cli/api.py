@@ -1,7 +1,5 @@
 """`pghc api`: run one more node of the HTTP API."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

@@ -1,7 +1,5 @@
 """`pghc bench`: run the benchmark ``benchmarks/ladder.py``, which compares the writers with alternatives."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from runpy import run_module

@@ -1,7 +1,5 @@
 """`pghc append`, `tail`, `verify` and `begin`: extend, print, verify and restart the lab's chain."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack

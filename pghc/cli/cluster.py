@@ -3,8 +3,6 @@
 Other commands that need a running cluster start it with `attach` and `start_cluster`.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from dataclasses import asdict

@@ -3,8 +3,6 @@
 The commands import most of PGHC. This module imports them inside its functions, because `pghc --help` needs none.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -3,8 +3,6 @@
 Every number printed is of this very run.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Each finding is printed when it is known, and the report also after an interruption.
 """
 
-from __future__ import annotations
-
 import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The commands below `pghc fault`: break a server or a link, and heal it."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import AbstractContextManager
 from pathlib import Path

@@ -4,7 +4,7 @@ deletes what it opened, broke or made. Another Ctrl-C does not end the clean-up.
 SIGTERM does the same, and so does SIGHUP unless `nohup` has started the command.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # sys.UnraisableHookArgs exists only in the stubs
 
 import os
 import signal

@@ -1,7 +1,5 @@
 """`pghc psql` and `pghc env`: connect the user's own tools to the servers."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from typing import Annotated

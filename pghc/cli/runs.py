@@ -1,7 +1,5 @@
 """`pghc run` and `pghc check`: record a history with a run of many clients, and judge a history."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import asdict
 from pathlib import Path

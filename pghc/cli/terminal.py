@@ -4,8 +4,6 @@ Results go to standard output; progress, notes and errors to standard error, so 
 and moving bars appear only on a terminal, and never under ``NO_COLOR``.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """`pghc watch`: serve the live page of a cluster or of a saved history."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Chooses a backend by its name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Their errors name the server, and give a remedy. If a statement has waited for a
 transaction that holds it.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress

@@ -3,8 +3,6 @@
 Abilities that only some backends have are separate protocols.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

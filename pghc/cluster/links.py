@@ -14,8 +14,6 @@ that is *reset* ends every connection between the two regions, for each needs bo
 *Jitter* adds a random delay, and keeps the order within each connection: see `Jitter`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math
@@ -490,7 +488,7 @@ class _ProxiedConnection:
                         if loop.time() >= until or self.dialler.closed:
                             raise
                     await asyncio.sleep(DIAL_AGAIN)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             self.server.closed = True
             self.back.send(_LinkSignal.ABORT)
         else:

@@ -1,7 +1,5 @@
 """Why a server cannot start with its data, and the command that repairs it, for both backends."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 

@@ -1,14 +1,12 @@
 """Asks a server at the address that clients use whether it answers, for both backends."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import struct
 from collections.abc import Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from typing import Any, TypeVar
+from typing import Any
 
 import psycopg
 
@@ -17,8 +15,6 @@ from pghc.cluster.app_database import drift
 from pghc.cluster.replication_sql import SUBSCRIPTIONS
 from pghc.host import postgres_settings
 from pghc.topology import Address, Node, View
-
-Answer = TypeVar("Answer")
 
 #: `status` reports a slot for which the primary keeps more MB of log than this.
 KEPT = 64
@@ -45,7 +41,7 @@ def probe(node: Node, view: View, seconds: float) -> tuple[bool, str]:
         return False, str(error).partition("\n")[0] or type(error).__name__
 
 
-def within(seconds: float, question: Coroutine[Any, Any, Answer]) -> Answer:
+def within[Answer](seconds: float, question: Coroutine[Any, Any, Answer]) -> Answer:
     """Run a coroutine for at most ``seconds``, and return its result. Raises `TimeoutError`.
 
     It runs on another thread, because a notebook's thread already has an event loop.

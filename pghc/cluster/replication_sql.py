@@ -3,8 +3,6 @@
 Functions that end in ``_sql`` return a statement, and the others run theirs.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

@@ -1,7 +1,5 @@
 """Finds the error that has stopped a subscription. Postgres only counts such errors, and writes them to its log."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads topology files, checks every entry, and names the one that is wrong. The default is ``pghc/topology.toml``."""
 
-from __future__ import annotations
-
 import math
 import tomllib
 from collections.abc import Callable, Mapping

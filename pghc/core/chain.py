@@ -4,8 +4,6 @@ MD5 is enough, because the chain proves order, not secrecy. The method is linked
 1991).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from hashlib import md5

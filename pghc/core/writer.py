@@ -13,7 +13,7 @@ import psycopg
 
 from .chain import Row, successor
 from .connections import insert, last_entry
-from .guards.awaiting import Result, in_own_thread
+from .guards.awaiting import in_own_thread
 from .guards.guard import Guards, TransactionGuard
 from .sequencer import Sequencer
 from .support.opening import Connect, Connection
@@ -62,7 +62,7 @@ class Writer:
             with guard.second_copy(), self._write(guard, successor(previous, self.node_id)):
                 yield guard.db
 
-    async def run(self, function: Callable[[Connection], Result]) -> Result:
+    async def run[Result](self, function: Callable[[Connection], Result]) -> Result:
         """For asyncio: call the plain ``function(connection)`` in a `transaction`, and return its result.
 
         If a cancellation reaches this call before the function returns, nothing commits. After that, it may.

@@ -1,13 +1,11 @@
 """A reader's answers after their check: the model solution in place of a missing one, and a file to take home."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path
 from types import FunctionType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from IPython.display import Code
 
@@ -18,15 +16,13 @@ from pghc.course.checking.checker import is_missing, stand_ins, was_red
 from pghc.errors import BadInput
 from pghc.lab.notebook.shell import current_shell
 
-T = TypeVar("T")
-
 #: The model solutions in a built package (see setup.py), in a checkout, and beside a teacher's own lesson.
 _SOLUTIONS = [Path(__file__).parents[up] / "notebooks/solutions" for up in (1, 2)] + [Path("solutions")]
 
 RED = "The check of your answer was red. The lesson continues with that answer, so results may differ from the text.\n"
 
 
-def or_model(answer: T, exercise: str) -> T:
+def or_model[T](answer: T, exercise: str) -> T:
     """The reader's ``answer``, or while it is unwritten the model solution of ``exercise``, such as "04-wait".
 
     It says so if the lesson continues with the model solution, or with an answer whose check was red.

@@ -1,7 +1,5 @@
 """Predictions: the reader answers before an experiment and compares afterwards."""
 
-from __future__ import annotations
-
 import html
 import inspect
 import math

@@ -1,7 +1,5 @@
 """Joins the stages: starts one scratch server, and has all groups of transactions searched under each replication."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """Names and lists as parts of a sentence, for error messages and for the report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pghc.host.wording import listed

@@ -4,8 +4,6 @@ The child leads a process group. Ctrl-C therefore reaches only the parent, and a
 started ends with the child.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -3,18 +3,13 @@
 The caller can give up most of these threads, if their code hangs or Ctrl-C is pressed.
 """
 
-from __future__ import annotations
-
 import queue
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
-from typing import Self, TypeVar
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
+from typing import Self
 
 
 class Worker:
@@ -24,7 +19,7 @@ class Worker:
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         threading.Thread(target=self._serve, name=name, daemon=True).start()
 
-    def submit(self, work: Callable[[], Result]) -> Future[Result]:
+    def submit[Result](self, work: Callable[[], Result]) -> Future[Result]:
         future: Future[Result] = Future()
 
         def report() -> None:
@@ -46,7 +41,7 @@ class Worker:
             work()
 
 
-def in_parallel(ask: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
+def in_parallel[Item, Result](ask: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
     """The answer for each item, each from its own thread. An error or Ctrl-C does not wait for the other threads."""
     answers = []
     for item in items:
@@ -56,7 +51,7 @@ def in_parallel(ask: Callable[[Item], Result], items: Iterable[Item]) -> list[Re
     return [answer.result() for answer in answers]
 
 
-def in_parallel_to_end(do: Callable[[Item], Result], items: Collection[Item]) -> list[Result]:
+def in_parallel_to_end[Item, Result](do: Callable[[Item], Result], items: Collection[Item]) -> list[Result]:
     """As `in_parallel`, but an error or Ctrl-C waits for the calls that have begun."""
     with ThreadPoolExecutor(len(items) or 1) as pool:
         return list(pool.map(do, items))

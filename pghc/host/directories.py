@@ -1,7 +1,5 @@
 """Where a user's files go: the cache, the state, and a directory that the user has named."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import unicodedata

@@ -3,8 +3,6 @@
 A shell may contain many variables that libpq, Java and Python read. Only those listed here reach a program of ours.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Tests and reserves ports of loopback."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The command that makes the data directory of a new Postgres, and the files that it needs meanwhile."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Reads a user's file as text, and parses TOML. Each reader of SQL, TOML or a history states its own limits."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import re

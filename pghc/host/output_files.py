@@ -4,8 +4,6 @@ The content of a file cannot show who wrote it. So each output leaves a receipt 
 file whose name is a checksum of the output's kind, path and content.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil
@@ -94,7 +92,7 @@ def _receipt(kind: str, target: Path, content: Path) -> Path:
 def _has_receipt(kind: str, target: Path) -> bool:
     try:
         return _receipt(kind, target, target).exists()
-    except (OSError, BadInput):
+    except OSError, BadInput:
         return False
 
 

@@ -7,8 +7,6 @@ A host name cannot identify an owner, because a laptop's name changes with its n
 used again. So the owner locks a file that is named after the thing. The system unlocks it, however the process ends.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Connections to Postgres that ignore the environment, and whose every wait ends, even if the server is paused."""
 
-from __future__ import annotations
-
 import select
 import time
 import traceback

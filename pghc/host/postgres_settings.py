@@ -1,7 +1,5 @@
 """The settings of every Postgres that we start: the lab's servers, and the scratch server of explore."""
 
-from __future__ import annotations
-
 #: The major version of every new server. The volumes of an existing kind cluster cannot start with another one.
 POSTGRES_VERSION = 18
 

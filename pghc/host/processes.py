@@ -7,8 +7,6 @@ Servers end with the supervisor, however it ends. On Linux the kernel kills them
 Postgres, which do not notice that their parent is dead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import os

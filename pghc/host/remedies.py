@@ -1,7 +1,5 @@
 """Remedies for the failures that the operating system or a server reports, such as a full disk."""
 
-from __future__ import annotations
-
 from pghc.host.resource_limits import TOO_MANY
 
 #: How systems and servers word the cause of a failure, and what to do about it.

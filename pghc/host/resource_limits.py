@@ -1,7 +1,5 @@
 """The limits of `ulimit` that a cluster needs: raises them, or says how the user can."""
 
-from __future__ import annotations
-
 import resource
 from contextlib import suppress
 from dataclasses import dataclass

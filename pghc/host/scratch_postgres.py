@@ -4,8 +4,6 @@ The server and its folder disappear with their owner, however it ends. The owner
 ``python -m pghc.host.scratch_postgres FOLDER``.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """How a module that a shell script runs with ``python -m`` reports progress and errors."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 

@@ -5,8 +5,6 @@ The file is a visible one in the home directory, because a snap reads neither hi
 Only in WSL2 the browser gets the address itself, because it runs on Windows.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import subprocess

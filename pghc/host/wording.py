@@ -1,7 +1,5 @@
 """Puts several names into a sentence."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 

@@ -1,7 +1,5 @@
 """The four properties of total-order broadcast, judged on the messages that each region has delivered."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain, combinations

@@ -12,8 +12,6 @@
 Inserts, updates and deletes replicate from each primary to all others. Nothing orders them, unless you use `writer`.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

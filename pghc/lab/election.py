@@ -1,7 +1,5 @@
 """ZooKeeper's leader: where it is, how to move it, and the numbers that clients get while a fault changes it."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

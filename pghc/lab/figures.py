@@ -1,7 +1,5 @@
 """Figures of a running cluster and of runs on it, made by `pghc.lab.plots`: the lessons' ``lab.plot``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import permutations
 

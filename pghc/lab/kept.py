@@ -1,21 +1,20 @@
 """`decide` and its result `Kept`: the verdict on a reader's operations, with a table, a graph and a figure."""
 
-from __future__ import annotations
+from __future__ import annotations  # networkx's graphs are generic only in its stubs
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+
+lazy import networkx as nx
+lazy import pandas as pd
 
 from pghc.lab.consistency.checker import promises_of
 from pghc.lab.consistency.lists_and_sets import GUARANTEES
 from pghc.lab.consistency.operations import Kind, Operation, Value
 from pghc.lab.consistency.verdict import Promises
 from pghc.lab.notebook.import_errors import needs_lab
-
-if TYPE_CHECKING:  # these need the extra `lab`, so the methods that use them import them
-    import networkx as nx
-    import pandas as pd
-
-    from pghc.lab.plots import Plot
+lazy from pghc.lab.consistency.exports import graph, table
+lazy from pghc.lab.plots import Plot
+lazy from pghc.lab.plots.judged_calls import calls
 
 
 def decide(operations: Iterable[Operation], kind: Kind = "list", *, initial: Value | None = None) -> Kept:
@@ -45,8 +44,6 @@ class Kept(Promises):
 
         The index is the place in ``operations``. The failures that were not judged come last.
         """
-        from pghc.lab.consistency.exports import table
-
         return table(self)
 
     @needs_lab("Kept.graph")
@@ -57,15 +54,11 @@ class Kept(Promises):
         lacks the write), "ww" (reads show the writes in this order), and on request "real time". Many edges that
         follow from others are left out, as are those of a read whose value was written several times or never.
         """
-        from pghc.lab.consistency.exports import graph
-
         return graph(self, with_real_time=real_time)
 
     @needs_lab("Kept.plot")
     def plot(self) -> Plot:
         """The history as a figure. A long one is cut down to the operations of `why_no_more`."""
-        from pghc.lab.plots.judged_calls import calls
-
         return calls({f"The {self.kind}": self}, self._heading())
 
     def _heading(self) -> str:

@@ -10,8 +10,6 @@ Every call asks the running servers; nothing is cached between calls. Only table
 client need the extra ``lab``.
 """
 
-from __future__ import annotations
-
 import os
 import warnings
 from collections.abc import Callable, Iterator, Sequence
@@ -19,10 +17,12 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import AbstractContextManager, contextmanager
 from itertools import product
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import uuid4
 
 from kazoo.client import KazooClient
+lazy import httpx
+lazy import pandas as pd
 
 from pghc.app.audit import audit, audit_regions
 from pghc.app.histories.history import Read
@@ -64,13 +64,9 @@ from pghc.lab.runs.own_writers import name_of
 from pghc.lab.runs.results import Run
 from pghc.lab.writes import Message
 from pghc.topology import Topology, View
-
-if TYPE_CHECKING:  # these need the extra `lab`, so the methods that use them import them
-    import httpx
-    import pandas as pd
-
-    from pghc.lab.figures import Figures
-    from pghc.lab.live.widget import Watch
+lazy from pghc.lab.figures import Figures
+lazy from pghc.lab.live.sharing import share
+lazy from pghc.lab.live.widget import Watch
 
 #: `Lab.status` waits this many times as long as `pghc status`: a lesson needs a right answer more than a quick one.
 PATIENCE = 5
@@ -144,16 +140,11 @@ class Lab:
     @needs_lab("lab.plot")
     def plot(self) -> Figures:
         """Figures of the cluster and of runs on it."""
-        from pghc.lab.figures import Figures
-
         return Figures(self.backend)
 
     @needs_lab("lab.watch")
     def watch(self) -> Watch:
         """The page of ``pghc watch`` as a widget: the running regions, with buttons for faults."""
-        from pghc.lab.live.sharing import share
-        from pghc.lab.live.widget import Watch
-
         return Watch(share(self.backend))
 
     # The cluster
@@ -175,8 +166,6 @@ class Lab:
 
         On kind, this takes up to half a minute if Kubernetes or a running server does not answer.
         """
-        import pandas as pd
-
         now = _patient_status(self.backend)
         on_kubernetes = any(node.pod for node in now.nodes)
         rows = [
@@ -197,8 +186,6 @@ class Lab:
     @needs_lab("lab.round_trips")
     def round_trips(self) -> pd.DataFrame:
         """Measured milliseconds from a client in one region (row) to the primary of another (column) and back."""
-        import pandas as pd
-
         found = round_trips({name: self.view(name) for name in self.regions})
         table = pd.DataFrame(0.0, index=list(self.regions), columns=list(self.regions))
         for (source, target), milliseconds in found.items():
@@ -218,8 +205,7 @@ class Lab:
         It runs as a client of that region, or with ``admin`` as the superuser. A statement without a result returns the
         number of rows that it changed. Raises `Unavailable`, or Postgres' own error.
         """
-        import pandas as pd
-
+        table = pd.DataFrame  # without pandas, this fails before the statement runs
         node = self.view(where).primary() if where in self.regions else self.topology.node(where).name
         view = self.view(self.topology.node(node).region)
         with (
@@ -230,8 +216,8 @@ class Lab:
         ):
             cursor = connection.execute(query.encode(), parameters or None)
             if cursor.description is None:
-                return pd.DataFrame({"rows touched": [cursor.rowcount]})
-            return pd.DataFrame(cursor.fetchall(), columns=[column.name for column in cursor.description])
+                return table({"rows touched": [cursor.rowcount]})
+            return table(cursor.fetchall(), columns=[column.name for column in cursor.description])
 
     def chain(self, where: str, last: int = 10) -> pd.DataFrame:
         """The newest entries on a region's primary or on a server, in ascending order."""
@@ -464,8 +450,6 @@ class Lab:
     @needs_lab("lab.events")
     def events(self, run: Run) -> pd.DataFrame:
         """The history of a run: one row per event, with ``ms`` since the first."""
-        import pandas as pd
-
         events = [event for event in run.events() if event.type != "final"]
         start = events[0].time if events else 0
         rows = [

@@ -1,7 +1,5 @@
 """Lesson 17's calls on a register that holds None at first, as input for the judge of `pghc.lab.consistency`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
@@ -79,7 +77,7 @@ def _remedy_for(call: object) -> str:
 def _equals_itself(value: object) -> bool:
     try:
         return bool(value == value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
 
 

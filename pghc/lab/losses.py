@@ -1,12 +1,11 @@
 """For lessons on lost servers: replicas that certainly lag, and the log position of each server."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING
+
+lazy import pandas as pd
 
 from pghc.app.arguments import remaining
 from pghc.app.postgres.reader import Reader
@@ -16,9 +15,6 @@ from pghc.errors import BadInput, Behind, PghcError
 from pghc.host.concurrency import polls
 from pghc.lab.notebook.fault_notes import LabFaults
 from pghc.topology import View
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 #: How long replicas may take to catch up.
 CATCH_UP_SECONDS = 30.0
@@ -61,8 +57,6 @@ def positions(backend: Backend) -> pd.DataFrame:
     ``log``: the end of the log. ``reported``: the position up to which the region no longer needs the log. A server
     without an answer has no position.
     """
-    import pandas as pd  # `Lab` works without it
-
     views = {name: backend.view(name) for name in backend.topology.names}
     with Log(views[backend.topology.central]) as log, ThreadPoolExecutor() as pool:
         reports, end = log.reports(), log.tip()

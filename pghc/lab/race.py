@@ -1,7 +1,5 @@
 """Runs a reader's own function in all regions at once, and records a history for the checker and the figures."""
 
-from __future__ import annotations
-
 import threading
 import time
 import warnings

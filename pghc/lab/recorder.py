@@ -1,7 +1,5 @@
 """`History`: times a reader's own reads and writes, from many threads, and hands them to `decide`."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping

@@ -4,8 +4,6 @@ A replica fires no triggers, and keeps the commit times of its primary. So the p
 transaction in a table that its replicas get, and a thread reads that table on the replica again and again.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -3,8 +3,6 @@
 It looks at all regions at once, and spends time only on the regions that need a repair.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress

@@ -3,8 +3,6 @@
 Python crashes if libpq frees a connection during a statement.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

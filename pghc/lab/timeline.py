@@ -5,8 +5,6 @@ which each other region's primary got it (``pghc.request.seen``), and the time a
 (ZooKeeper). All come from the clocks of the servers' machines, which are one clock on one machine.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

@@ -5,19 +5,20 @@ A row arrives with the first attempt to apply its transaction. That is earlier i
 `pghc.lab.replica_watch` supplies the times of replicas.
 """
 
+from __future__ import annotations  # networkx's graphs are generic only in its stubs
+
 # ruff: noqa: S608 (the queries hold only our own SQL, and names that Postgres has quoted)
-
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import permutations, product
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import psycopg
+lazy import networkx as nx
+lazy import pandas as pd
 
 from pghc.cluster.connections import Connection, value
 from pghc.cluster.databases import lifecycle, schemas
@@ -28,10 +29,6 @@ from pghc.lab.notebook.import_errors import needs_lab
 from pghc.lab.replica_watch import ReplicaWatch
 from pghc.lab.writes import Message, check_drawable, with_unique_labels
 from pghc.topology import Pair, Topology
-
-if TYPE_CHECKING:
-    import networkx as nx
-    import pandas as pd
 
 #: A graph may have an edge for each pair of writes.
 MOST_IN_A_GRAPH = 1000
@@ -93,8 +90,6 @@ class Writes(list[Message]):
     @needs_lab("a table of writes")
     def table(self) -> pd.DataFrame:
         """One row per write and server that shows it. ``ms`` counts from the first write, ``delay_ms`` from this."""
-        import pandas as pd
-
         start = min((each.seen[each.origin] for each in self), default=0.0)
         rows = [
             (each.label, each.origin, server, ms - start, ms - each.seen[each.origin])
@@ -106,8 +101,6 @@ class Writes(list[Message]):
     @needs_lab("a graph of writes")
     def graph(self) -> nx.DiGraph[int]:
         """An edge from each write to all whose writers could see it. A node is an index, with a ``label``."""
-        import networkx as nx
-
         if len(self) > MOST_IN_A_GRAPH:
             raise BadInput(f"a graph has room for {MOST_IN_A_GRAPH:,} writes, not {len(self):,}", "Trace fewer rows.")
         graph: nx.DiGraph[int] = nx.DiGraph()

@@ -1,7 +1,5 @@
 """The errors after which the lab calls a reader's function again, because a fault may have caused them."""
 
-from __future__ import annotations
-
 import psycopg
 from kazoo.exceptions import ConnectionClosedError, KazooException
 

@@ -1,7 +1,5 @@
 """One write and the times at which each region had it, and what those times say about order. Pure."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import Counter

@@ -4,8 +4,6 @@ Each lesson becomes an assignment, and so do the project and each notebook in th
 `make course` installs what this script needs.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

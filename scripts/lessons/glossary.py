@@ -1,7 +1,5 @@
 """The words of notebooks/glossary.md as Sphinx's glossary, and where a page mentions them first. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple

@@ -1,17 +1,13 @@
 """Makes the mutants of a model solution: copies with one small change in the Python or in its SQL."""
 
-from __future__ import annotations
-
 import ast
 import copy
 import difflib
 import re
 from collections.abc import Iterator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from lessons.sql_mutations import is_sql, sql_mutants
-
-T = TypeVar("T")
 
 OTHER_COMPARISONS: dict[type[ast.cmpop], list[type[ast.cmpop]]] = {
     ast.Lt: [ast.LtE, ast.Gt],
@@ -146,7 +142,7 @@ def _is_method_call(node: ast.AST) -> bool:
     return isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute)
 
 
-def _each_without_one(items: list[T]) -> Iterator[list[T]]:
+def _each_without_one[T](items: list[T]) -> Iterator[list[T]]:
     for place in range(len(items)):
         yield items[:place] + items[place + 1 :]
 

@@ -1,7 +1,5 @@
 """Makes the mutants of a short SQL text. A mutant need not be valid SQL, because Postgres then refuses it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

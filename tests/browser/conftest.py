@@ -1,7 +1,5 @@
 """The page in a real browser, on a real cluster."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A run on the live page that ends during a fault, its verdict after the repair, and data that stays lost."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The view "Follow one append" shows the times that were recorded, and the step that a writer leaves out."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

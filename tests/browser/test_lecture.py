@@ -1,7 +1,5 @@
 """The live page and its recordings at the pace of a lecture. The tests advance the clocks of page and server."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -1,7 +1,5 @@
 """The live page in a real browser. Tests of what servers do use the cluster; tests of how a state is drawn do not."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re
@@ -594,8 +592,8 @@ def test_where_the_system_wants_no_motion_nothing_moves(chromium: Browser) -> No
 def test_a_resting_page_is_drawn_at_once_in_its_new_width_and_colours(chromium: Browser) -> None:
     with serving(show.replay(RECORDED)) as address, looking(chromium, address, color_scheme="light") as page:
         page.emulate_media(color_scheme="dark")
-        for part, colour in ((".globe .shape", "fill"), ("text.lane", "color")):
-            expect(page.locator(part).first).to_have_attribute(colour, "#5DB2EE")
+        for selector, colour in ((".globe .shape", "fill"), ("text.lane", "color")):
+            expect(page.locator(selector).first).to_have_attribute(colour, "#5DB2EE")
         page.evaluate("pghc.restUntil = Infinity")
         page.set_viewport_size({"width": 900, "height": 900})
         fits = "document.querySelector('.lanes svg').clientWidth === document.querySelector('.lanes').clientWidth"

@@ -1,7 +1,5 @@
 """The pictures of the page in README and the manual. With ``PGHC_PICTURES`` set they are kept in docs/pictures."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A primary is lost, followed and rebuilt by the page's buttons, while clients write."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing

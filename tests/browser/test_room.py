@@ -1,7 +1,5 @@
 """The live page on a projector: a class sees the headline, the verdict, the map and the chains, in large letters."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A student who is quick, restarts the kernel, or does just what a lesson says, in the JupyterLab of `pghc lab`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The JupyterLab of `pghc lab` saves every few seconds. On a busy laptop, one save begins before another has ended."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

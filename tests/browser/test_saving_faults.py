@@ -1,7 +1,5 @@
 """The button "save" and `view.save` during a run and during a fault, on real servers."""
 
-from __future__ import annotations
-
 import re
 from contextlib import closing
 from pathlib import Path

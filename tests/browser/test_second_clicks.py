@@ -1,7 +1,5 @@
 """A second click on a button of the live page, also in another tab, does no harm and shows no error."""
 
-from __future__ import annotations
-
 from playwright.sync_api import Browser, Locator, Page, expect
 
 from tests.helpers.browsing import done, looking, part

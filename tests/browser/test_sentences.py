@@ -1,7 +1,5 @@
 """Each state of each writer has its sentence, and the servers did what it says. All from recordings of real servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

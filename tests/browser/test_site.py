@@ -1,7 +1,5 @@
 """The course as pages: built by `make site`, and looked at in a real browser."""
 
-from __future__ import annotations
-
 import functools
 import re
 import subprocess

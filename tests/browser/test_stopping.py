@@ -1,7 +1,5 @@
 """What a student has typed survives the end of `pghc lab`, and its next start."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

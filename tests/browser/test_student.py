@@ -1,7 +1,5 @@
 """A student goes through lessons 01 and 04 in the JupyterLab of `pghc lab`, with clicks and Shift+Enter."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """The same view in a notebook: in a kernel alone, and once in JupyterLab."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

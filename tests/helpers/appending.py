@@ -1,7 +1,5 @@
 """Clients that append while servers are lost, and that nothing they were given is lost, on any backend."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

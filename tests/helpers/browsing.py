@@ -1,7 +1,5 @@
 """What the tests in a browser share."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Iterator

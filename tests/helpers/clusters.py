@@ -1,7 +1,5 @@
 """Clusters that end with whoever made them, and what they say of a server."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

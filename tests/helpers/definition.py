@@ -4,8 +4,6 @@ Each function gives the anomalies of one kind as a list of places (zk_ids), one 
 the verifier but the kinds' names; links are recomputed with hashlib.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from hashlib import md5

@@ -1,7 +1,5 @@
 """The other judge: Porcupine on the files that `pghc check` judges, built with Go from ``tests/judge``."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

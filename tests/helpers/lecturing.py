@@ -1,7 +1,5 @@
 """The events of a lecture, on a clock that the test advances. No server runs."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import time

@@ -1,7 +1,5 @@
 """A lesson that has been run by a kernel of its own, as the tests look at it."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

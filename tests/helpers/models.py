@@ -3,8 +3,6 @@
 Nothing is shared with the module but the form of an operation. Only for tiny histories.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import product

@@ -1,7 +1,5 @@
 """A writer as a student writes it: take a position, wait, insert. Everything else is attached by `open_writer`."""
 
-from __future__ import annotations
-
 from pghc.app.arguments import remaining
 from pghc.app.entries import Entry
 from pghc.app.fold import fold

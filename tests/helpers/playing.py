@@ -1,7 +1,5 @@
 """Recordings of real servers in a browser, and their events as the tests read them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

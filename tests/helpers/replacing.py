@@ -1,7 +1,5 @@
 """What the tests of lost servers share."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from pghc.cluster.embedded.backend import Embedded

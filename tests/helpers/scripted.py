@@ -48,7 +48,7 @@ class Machine:
             pytest.skip("the scripts need bash 5 and timeout")
         self.checkout, self.installs = directory / "checkout", directory / "installs"
         shutil.copytree(CLUSTER, self.checkout / "cluster")
-        for name in (".venv", "pghc"):
+        for name in (".python-version", ".venv", "pghc"):
             (self.checkout / name).symlink_to(ROOT / name)
         self.script("scripts/install/venv.sh", f'echo "$1" >> {self.installs}')
         self.programs = directory / "bin"

@@ -1,7 +1,5 @@
 """Parts of a writer whose connections are mocks."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock, patch
 

@@ -1,7 +1,5 @@
 """Waiting for what comes by itself, on a machine that may be busy."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

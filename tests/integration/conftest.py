@@ -1,7 +1,5 @@
 """What the tests of the core begin with."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial

@@ -1,7 +1,5 @@
 """The tests of this directory need a container engine, and begin on a healthy cluster."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """A Kubernetes cluster for each region: two small ones, used through a kubeconfig as a reader of the manual would."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

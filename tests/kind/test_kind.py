@@ -1,7 +1,5 @@
 """What the lab claims of a cluster, on Kubernetes: as of the embedded one, and what Kubernetes adds."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

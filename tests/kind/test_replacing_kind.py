@@ -3,8 +3,6 @@
 The same is claimed of the embedded cluster in tests/integration/cluster/test_losses.py.
 """
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Each lesson is run once, top to bottom, by a kernel of its own; tests look at what it shows and put in answers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What readers do to a lesson, other than running it from top to bottom, and what becomes of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """In a student's copy, no prediction has its answer on the same screen."""
 
-from __future__ import annotations
-
 import ast
 import math
 import re

@@ -1,7 +1,5 @@
 """A copy of the lessons that a released version made gets today's lessons, and the reader loses nothing."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

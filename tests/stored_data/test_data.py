@@ -1,7 +1,5 @@
 """A cluster, a history and a recording of version 0.7.0 open as they are, even while its cluster still runs."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`pghc up` carries the chain of a cluster that an older version made into a new one."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import shutil

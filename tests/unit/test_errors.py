@@ -1,7 +1,5 @@
 """What an error says, and whether the write happened."""
 
-from __future__ import annotations
-
 import json
 import linecache
 import pickle

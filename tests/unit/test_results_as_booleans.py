@@ -1,7 +1,5 @@
 """A result after ``assert`` or ``if`` is true only if it reports success."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Topologies: what is read, what is refused, what is derived."""
 
-from __future__ import annotations
-
 import json
 from importlib.resources import files
 from pathlib import Path

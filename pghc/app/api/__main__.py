@@ -1,7 +1,5 @@
 """``python -m pghc.app.api FILE`` starts a node. Backends write its view, host and port to FILE (mode 0600)."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Access rules of the API nodes and of the live page."""
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Iterable, Mapping
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """What happens to every request before and after its route: access, limits, shutdown, metrics and the log."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -1,7 +1,5 @@
 """The metrics of an API node, for Prometheus."""
 
-from __future__ import annotations
-
 import threading
 import time
 

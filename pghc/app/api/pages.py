@@ -1,7 +1,5 @@
 """Pages for people: at ``/`` what this node is, at ``/docs`` its interface. They load nothing from another host."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Errors as problem documents (RFC 9457), which say whether a write may have happened."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The routes of an API node, and their description in OpenAPI."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

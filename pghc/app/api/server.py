@@ -1,7 +1,5 @@
 """An API node as a process: its HTTP server and connections, its log, and its end."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging
@@ -139,8 +137,9 @@ class Connection(HttpToolsProtocol):
         super().connection_made(transport)
         self._start_timer()
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         self._start_timer()
+        data = bytes(data)
         start = 0
         while start < len(data) and self._last_answer is None:
             if self._is_in_body:

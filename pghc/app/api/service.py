@@ -4,8 +4,6 @@ An append returns its entry, or raises an error that says whether it happened. R
 region's replicas in turn, and then its primary.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading
@@ -15,7 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any
 
 from pghc.app.api.metrics import Metrics
 from pghc.app.arguments import remaining
@@ -190,7 +188,6 @@ class Service:
 
 # Reads
 
-T = TypeVar("T")
 
 #: Seconds: for one query; that a replica, and the primary, may take to catch up with a position; between two looks.
 READ, BRIEF, PATIENT, OBSERVE = 2.0, 0.1, 1.5, 2.0
@@ -227,11 +224,11 @@ class Reads:
             reader.close()
         self._threads.shutdown(wait=False, cancel_futures=True)
 
-    async def read(self, what: Callable[[Reader], T], position: int = 0) -> T:
+    async def read[T](self, what: Callable[[Reader], T], position: int = 0) -> T:
         """The answer of the first server that has entry ``position``. Raises `Unavailable`, `Behind`, `NeverGiven`."""
         return await asyncio.get_running_loop().run_in_executor(self._threads, self._read, what, position)
 
-    def _read(self, what: Callable[[Reader], T], position: int) -> T:
+    def _read[T](self, what: Callable[[Reader], T], position: int) -> T:
         """Run ``what`` on the first server that is available and has reached ``position``."""
         failure: PghcError | None = None
         for name in self._servers_in_turn():

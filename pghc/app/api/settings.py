@@ -1,20 +1,17 @@
 """Settings of an API node."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from fastapi.telemetry import TelemetryConfig
 
 from pghc.app.writers.choosing import check_name
 from pghc.errors import BadInput
 from pghc.host.environments import api_token
-
-if TYPE_CHECKING:
-    from fastapi.telemetry import TelemetryConfig
 
 #: For FastAPI: send nothing to another host, whatever the environment says.
 NO_TELEMETRY: TelemetryConfig = {"tracing": False, "metrics": False, "logs": False, "auto_configure": False}

@@ -42,8 +42,6 @@ process, the order of the events decides at equal times. An append counts as inv
 did not fail for certain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 from os import PathLike

@@ -1,7 +1,5 @@
 """Explains each anomaly: the expected value, the one that was found, and the evidence. Pure."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Exports histories: as logs with vector clocks for ShiViz, and as EDN for Jepsen and Elle."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from typing import IO, Any

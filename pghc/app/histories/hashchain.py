@@ -1,7 +1,5 @@
 """Verifies one chain: recomputes each hash, and finds gaps, forks and duplicates. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -103,12 +101,12 @@ class Walk:
         if not rows:
             return True
         zk_ids, node_ids, digests = zip(*rows, strict=True)
-        if any(map(int.__ne__, zk_ids, range(self.at + 1, self.at + 1 + len(rows)))):
+        if any(map(int.__ne__, zk_ids, range(self.at + 1, self.at + 1 + len(rows)), strict=True)):
             return False
         if not all(map(NODE_ID.fullmatch, {*node_ids})):
             return False
         before = (self._here.rows[0][2] if self._here.rows else ROOT, *digests[:-1])
-        if any(map(str.__ne__, map(link, zk_ids, node_ids, before), digests)):
+        if any(map(str.__ne__, map(link, zk_ids, node_ids, before, strict=True), digests, strict=True)):
             return False
         self.skip(rows)
         return True

@@ -34,8 +34,6 @@ false: other programs wrote to the chain during the run, so the checker accepts 
 A region that could not be read has a final without rows, with ``caught_up`` false and with an ``error``.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections import Counter
@@ -45,7 +43,7 @@ from functools import lru_cache, partial
 from itertools import chain, islice
 from operator import attrgetter
 from threading import Lock
-from typing import Annotated, Any, Literal, NamedTuple, Self, TypeVar, cast, get_args
+from typing import Annotated, Any, Literal, NamedTuple, Self, cast, get_args
 
 from msgspec import DecodeError, Meta, Raw, Struct, ValidationError
 from msgspec.json import Decoder, encode
@@ -110,7 +108,6 @@ class Event(NamedTuple):
 
 # Writing
 
-T = TypeVar("T")
 
 #: Rows, or requests, in one line of a final: about 100 kB.
 ROWS_A_LINE = 1_000
@@ -221,7 +218,7 @@ class Recorder:
             self._file.write(encode(fields) + b"\n")
 
 
-def _batches(items: Iterable[T]) -> Iterator[tuple[T, ...]]:
+def _batches[T](items: Iterable[T]) -> Iterator[tuple[T, ...]]:
     rest = iter(items)
     while batch := tuple(islice(rest, ROWS_A_LINE)):
         yield batch

@@ -1,7 +1,5 @@
 """Reads the JSON values of a history, however a program has laid them out, and writes files whole."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import re

@@ -1,7 +1,5 @@
 """Finds the anomalies that only the whole history shows, and gives the verdict. Pure."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from functools import partial

@@ -1,7 +1,5 @@
 """One history in order of time, from several files or from one that is out of order."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager

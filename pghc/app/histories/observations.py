@@ -3,8 +3,6 @@
 A history can have millions of appends. So their data is in columns, and equal chains are kept once.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from collections import Counter, defaultdict
@@ -170,7 +168,7 @@ class RegionChain:
             return []
         zk_ids = [row[0] for row in rows]
         regular = zk_ids == [*range(at + 1, at + 1 + len(rows))]
-        as_known = regular and all(map(eq, map(known.get, zk_ids), rows))
+        as_known = regular and all(map(eq, map(known.get, zk_ids), rows, strict=True))
         if as_known and self.sound and zk_ids[-1] <= proven:
             self.walk.skip(rows)
             return []

@@ -1,7 +1,5 @@
 """Vector clocks: how they merge, and which of two stamps is the earlier one. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 #: By region, the number of its writes. A missing region counts as 0.

@@ -1,7 +1,5 @@
 """A `HistoryVerdict`, and the `Anomaly` objects in it with their evidence. Pure."""
 
-from __future__ import annotations
-
 import html
 from bisect import insort
 from collections.abc import Callable, Iterable, Mapping

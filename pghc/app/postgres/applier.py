@@ -1,7 +1,5 @@
 """The one session per region that applies the log in bulk for `broadcast`, and how another session deposes it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import psycopg

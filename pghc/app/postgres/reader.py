@@ -9,8 +9,6 @@ Every call ends within its timeout, even if the server is paused while its kerne
 `Indefinite`. A connection that could not be opened is `Unavailable`, and then nothing was written.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
@@ -345,7 +343,7 @@ class Primary(Reader):
                 self.use(terms.current(client, self.view, self.region, LOOKUP_SECONDS).node)
             finally:
                 client.end()
-        except (PghcError, KazooException, KazooTimeoutError):
+        except PghcError, KazooException, KazooTimeoutError:
             pass  # no quorum; the next failure looks again
         finally:
             self._looking.release()

@@ -1,7 +1,5 @@
 """How much of the log a region has on a replica, and would therefore keep if its primary were lost. Pure."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

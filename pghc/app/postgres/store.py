@@ -9,8 +9,6 @@
 Larger statements are functions in ``schema.sql``.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -209,7 +207,7 @@ class _CursorListener:
         while not self._stop.is_set():
             try:
                 self._listen()
-            except (psycopg.Error, PghcError):
+            except psycopg.Error, PghcError:
                 self._stop.wait(0.2)  # the server does not answer; pause before the next attempt
 
     def _listen(self) -> None:

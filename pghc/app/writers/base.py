@@ -1,10 +1,9 @@
 """What a writer is (`Appender`), what all writers share (`Base`), and what a user's own class lacks to be one."""
 
-from __future__ import annotations
-
 import inspect
 import threading
 import time
+from annotationlib import Format
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import Any, Protocol, Self, runtime_checkable
@@ -239,7 +238,7 @@ def _has_part(kind: type, part: str) -> bool:
 
 def _accepts(function: Any, *arguments: str) -> bool:
     try:
-        inspect.signature(function).bind(*arguments)
-    except (TypeError, ValueError):
+        inspect.signature(function, annotation_format=Format.STRING).bind(*arguments)
+    except TypeError, ValueError:
         return False
     return True

@@ -4,8 +4,6 @@ With at most `ENTRIES_IN_FLIGHT` unanswered appends, each is sent at once. More 
 entry takes as long as a large one.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from abc import ABC, abstractmethod

@@ -14,8 +14,6 @@ Batching needs no timer. An append is sent at once while few are in flight; othe
 all unanswered appends can go together. Without this rule entries are half as large, and ZooKeeper does twice the work.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import closing

@@ -14,8 +14,6 @@ After a lost reply, the log may have a request twice. The first one counts. The 
 The method is total-order broadcast by consensus (Chandra and Toueg, 1996).
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 `Base` gives them to its subclasses, so a short writer of your own is safe without calling a check itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from pghc.app.arguments import remaining

@@ -1,7 +1,5 @@
 """Opens a writer by its name: one of the five, or a user's own ``module:Class``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future

@@ -7,8 +7,6 @@ A region reports only entries that are also on a replica's disk. If a primary is
 promoted reads the missing entries from the log.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

@@ -9,8 +9,6 @@ The lock is kazoo's, after the recipe in ZooKeeper's documentation. The claim is
 paused for longer than its session cannot claim a number twice (a fencing token, Kleppmann, 2016).
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 from pghc.app.arguments import canonical, deadline_after, remaining

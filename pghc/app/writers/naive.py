@@ -6,8 +6,6 @@ both see the same last entry, so both add an entry under the same number after i
 It needs no quorum, only its own primary.
 """
 
-from __future__ import annotations
-
 import time
 
 from pghc.app.arguments import canonical, deadline_after, remaining

@@ -4,8 +4,6 @@ ZooKeeper gives each append its own number, so nothing forks. But a number only 
 them: the previous entry may still be in flight from another region, and then the hash is linked to the wrong one.
 """
 
-from __future__ import annotations
-
 from pghc.app.arguments import canonical, deadline_after, remaining
 from pghc.app.entries import Entry
 from pghc.app.writers.base import Base, may_have_happened

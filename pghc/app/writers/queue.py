@@ -18,8 +18,6 @@ Invariants:
    twice, too, and then its second position is void.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 import time
@@ -29,7 +27,7 @@ from concurrent.futures import Future
 from concurrent.futures import TimeoutError as FutureTimeout
 from contextlib import ExitStack, suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from pghc.app.arguments import canonical, deadline_after, remaining
 from pghc.app.fold import Cursor
@@ -40,8 +38,6 @@ from pghc.app.zookeeper.log import SEGMENT_SIZE, Log
 from pghc.core.chain import Row
 from pghc.errors import BadInput, ClusterError, Indefinite, PghcError, Unavailable, WrongKind
 from pghc.topology import View
-
-T = TypeVar("T")
 
 #: Appends without an answer. Beyond it, `append` blocks.
 MAX_IN_FLIGHT = 20_000
@@ -392,7 +388,7 @@ class Queued(Base):
         cursor = self.store.cursor(timeout)
         self.join(self.view, cursor.chain, timeout)
 
-    def unless_moved(self, cursor: Cursor, ask: Callable[[], T], nothing: T) -> T:
+    def unless_moved[T](self, cursor: Cursor, ask: Callable[[], T], nothing: T) -> T:
         """The result of ``ask``, a read of the log after ``cursor``.
 
         If ``ask`` raises `ClusterError` and the region's cursor has moved meanwhile, the result is ``nothing``: the log

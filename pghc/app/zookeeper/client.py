@@ -13,8 +13,6 @@ kazoo has no public way to see unanswered requests or to end a connection, so `C
   caller blocks beyond every timeout. Here a request is refused once `MAX_QUEUED_REQUESTS` others wait.
 """
 
-from __future__ import annotations
-
 import logging
 import socket
 import threading
@@ -113,7 +111,7 @@ class Client(KazooClient):  # type: ignore[misc]  # kazoo has no types
         """Host and port of the connected server; None while there is none."""
         try:
             host, port = self._connection._socket.getpeername()[:2]
-        except (AttributeError, OSError):
+        except AttributeError, OSError:
             return None
         return host, port
 

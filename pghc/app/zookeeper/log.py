@@ -19,8 +19,6 @@ only. A segment begins in a transaction that requires the marked node of the one
 recreate a deleted segment.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import threading

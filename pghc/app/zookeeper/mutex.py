@@ -1,7 +1,5 @@
 """A distributed lock, by kazoo's recipe."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from concurrent.futures import Future, wait
@@ -145,7 +143,7 @@ def _withdraw(lock: Lock) -> None:
             for child in lock.client.get_children(lock.path):
                 if child.startswith(lock.prefix):
                     lock.client.delete(f"{lock.path}/{child}")
-        except (zk.NoNodeError, zk.ConnectionClosedError, zk.SessionExpiredError):  # gone with its session
+        except zk.NoNodeError, zk.ConnectionClosedError, zk.SessionExpiredError:  # gone with its session
             return
         except LOST:
             continue

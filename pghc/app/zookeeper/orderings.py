@@ -5,8 +5,6 @@
     /pghc/chains/00000000000000000017       log       how the chain that began at log position 17 is ordered
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 

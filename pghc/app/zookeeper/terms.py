@@ -9,8 +9,6 @@ know of its successor, so the epoch is a fencing token (Burrows, 2006; Kleppmann
 action in the name of a term that could destroy data, see `Log.report`.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

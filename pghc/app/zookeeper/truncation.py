@@ -7,8 +7,6 @@
 `Log` calls these functions, and translates kazoo's errors. `pghc.app.writers.housekeeping` decides when.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

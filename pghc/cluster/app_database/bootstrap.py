@@ -3,8 +3,6 @@
 Connections are a superuser's, in autocommit. Every function is idempotent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from importlib.resources import files
 from typing import Any
@@ -22,7 +20,7 @@ async def make(connection: Connection, statements: Iterable[str]) -> int:
     for statement in statements:
         try:
             await connection.execute(statement.encode())
-        except (psycopg.errors.DuplicateObject, psycopg.errors.DuplicateDatabase):
+        except psycopg.errors.DuplicateObject, psycopg.errors.DuplicateDatabase:
             continue
         made += 1
     return made

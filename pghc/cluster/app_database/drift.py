@@ -4,8 +4,6 @@ Only the lab's own tables, functions, publication, subscriptions and slots are c
 schemas have in common. The user's other objects are not looked at.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The mesh of subscriptions by which the primaries replicate to each other."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Collection, Iterable, Mapping, Sequence

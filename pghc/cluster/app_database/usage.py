@@ -1,7 +1,5 @@
 """Tells whether the lab's chain has been used since it began, and whether an open transaction uses it now."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import psycopg

@@ -1,7 +1,5 @@
 """Waits until the transactions of a user's own database have arrived everywhere, or can arrive no further."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field

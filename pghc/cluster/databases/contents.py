@@ -1,7 +1,5 @@
 """Reads what a primary has in a user's own database, so that `Database.differences` can compare it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

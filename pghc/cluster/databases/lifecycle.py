@@ -4,8 +4,6 @@ Its process claims a database (`pghc.host.ownership`), so that a later process c
 lock in a server could not tell this, because users kill the servers.
 """
 
-from __future__ import annotations
-
 import logging
 import operator
 import os

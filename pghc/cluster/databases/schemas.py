@@ -1,14 +1,12 @@
 """Runs a schema or a migration on all primaries of a user's own database, so that they stay equal."""
 
-from __future__ import annotations
-
 import logging
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pghc.cluster import settings
 from pghc.cluster.connections import connected, open_transactions, until_none, value
@@ -27,8 +25,6 @@ NAME = "quote_ident(nspname) || '.' || quote_ident(relname)"
 #: A table's rows in any order, as a short text.
 DIGEST = "select count(*) || ' ' || coalesce(sum(hashtextextended(row(t.*)::text, 0)), 0) from only {} t"
 
-
-T = TypeVar("T")
 
 #: It lists its tables. With FOR ALL TABLES, a table that only one region has would stop the links from that region.
 PUBLICATION = "everything"
@@ -200,7 +196,7 @@ def _sessions(views: Sequence[View], name: str, psql: str) -> Iterator[list[Psql
         yield sessions
 
 
-def _on_all(do: Callable[[PsqlSession], T], sessions: Sequence[PsqlSession]) -> list[T]:
+def _on_all[T](do: Callable[[PsqlSession], T], sessions: Sequence[PsqlSession]) -> list[T]:
     """Call ``do`` on all primaries at once, and return the results. An error or Ctrl-C ends all sessions."""
     with ThreadPoolExecutor(len(sessions)) as pool:
         try:

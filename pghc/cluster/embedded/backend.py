@@ -3,8 +3,6 @@
 This is the client side. A supervisor process owns the servers (see `pghc.cluster.embedded.supervisor`).
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Makes the databases of a new cluster: their data directories, the schema, slots and subscriptions."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Sequence

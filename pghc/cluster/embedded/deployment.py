@@ -1,7 +1,5 @@
 """The servers of an embedded cluster: their ports, their files, and the commands that start them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

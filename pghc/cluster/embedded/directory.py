@@ -1,7 +1,5 @@
 """The directory of an embedded cluster: its settings, its lock and its data."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -86,7 +84,7 @@ class ClusterDirectory:
         """Whether cluster.json is ours, even if it is damaged. Without it, no file in the directory is ours."""
         try:
             text = self._cluster.read_bytes()
-        except (FileNotFoundError, NotADirectoryError, IsADirectoryError):
+        except FileNotFoundError, NotADirectoryError, IsADirectoryError:
             return False
         except OSError as error:
             raise _file_error("read", self._cluster, error) from error
@@ -285,7 +283,7 @@ class ClusterDirectory:
         try:
             # NFS gives an exclusive lock only for a file that is open for writing
             lock = open(self.lock, "r+" if os.access(self.lock, os.W_OK) else "r")  # noqa: SIM115 -- closed below
-        except (FileNotFoundError, NotADirectoryError, IsADirectoryError):
+        except FileNotFoundError, NotADirectoryError, IsADirectoryError:
             yield True
             return
         with lock:
@@ -346,7 +344,7 @@ def _is_empty_file(path: Path) -> bool:
 def _read(path: Path) -> dict[str, Any] | None:
     try:
         saved = json.loads(path.read_text())
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         raise _file_error("read", path, error) from error

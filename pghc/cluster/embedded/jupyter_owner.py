@@ -1,7 +1,5 @@
 """The Jupyter server that owns the default cluster, as its kernels and the supervisor see it."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Starts the process of a supervisor. It touches no cluster until it gets its orders, and ends if none come."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

@@ -6,8 +6,6 @@ new primaries, with its request ids. The file ``pending`` stays until that is do
 interrupted migration.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator, Mapping

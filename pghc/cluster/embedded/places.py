@@ -3,8 +3,6 @@
 The directory may have been moved or copied since the last start, and the user may have put files into it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Waits until started servers answer and replicate, and says why if one does not."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import suppress
@@ -61,7 +59,7 @@ class Readiness:
                 return True
         except psycopg.OperationalError as error:
             return "starting up" in str(error) or "shutting down" in str(error)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
 
     async def wait_for_postgres(self, node: Node, process: Process, database: str = settings.DATABASE) -> None:
@@ -74,7 +72,7 @@ class Readiness:
                     self._deployment.connection(node, database) as connection,
                 ):
                     await connection.execute("select 1")
-            except (psycopg.Error, TimeoutError):
+            except psycopg.Error, TimeoutError:
                 return False
             return True
 

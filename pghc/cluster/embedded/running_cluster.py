@@ -3,8 +3,6 @@
 Dead servers are not restarted without a request, because users of a laboratory want to see the fault.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

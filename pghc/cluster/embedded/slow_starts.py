@@ -5,21 +5,17 @@ because a server that waits for a lost quorum also does a little of both. It mus
 must be too busy to let it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import psutil
 
 from pghc.host.concurrency import polls
 from pghc.host.processes import UNREADABLE, Process
-
-T = TypeVar("T")
 
 #: A wait fails after so long without progress.
 STALL_SECONDS = 60.0
@@ -48,7 +44,9 @@ class Patience:
     def __init__(self) -> None:
         self._last_progress = 0.0
 
-    async def wait(self, result: Awaitable[T], process: Process | None, listens: Callable[[], bool] | None = None) -> T:
+    async def wait[T](
+        self, result: Awaitable[T], process: Process | None, listens: Callable[[], bool] | None = None
+    ) -> T:
         """Wait for the ``result`` that ``process`` works on, or that several servers do. Raises `Stalled`.
 
         ``listens``: whether the process has opened its port, if it is a server.

@@ -9,8 +9,6 @@ is up, everything is stopped. If the client is the cluster's owner, this also ho
 a cluster: each becomes an owner with the request `share`, and the cluster ends with the last of them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import json

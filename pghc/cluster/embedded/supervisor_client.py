@@ -1,7 +1,5 @@
 """Sends requests to the supervisor of an embedded cluster, and reads its answers."""
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Iterator

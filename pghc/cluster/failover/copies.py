@@ -1,7 +1,5 @@
 """Gives servers that have lost their data a copy from other servers."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pghc.app.postgres.reader import Reader

@@ -5,8 +5,6 @@ lose their rows, so this happens only while a new chain begins. The caller holds
 that depend on the lab's tables are named, and never dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

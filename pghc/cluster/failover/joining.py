@@ -1,7 +1,5 @@
 """Connects the servers as the regions' terms say: replicas to their primary, and primaries to each other."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

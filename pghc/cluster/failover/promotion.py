@@ -1,7 +1,5 @@
 """Makes a replica its region's primary."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The steps that both backends share when a server comes back or is replaced."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from contextlib import suppress
 

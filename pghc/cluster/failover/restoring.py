@@ -1,11 +1,8 @@
 """Repairs that need no decision: `pghc up` does them, and the return of a primary."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TypeVar
 
 from pghc.app.zookeeper import terms
 from pghc.cluster import connections, lost_data, settings
@@ -17,8 +14,6 @@ from pghc.cluster.replication_sql import SUBSCRIPTIONS
 from pghc.errors import ClusterError, PghcError
 from pghc.host.concurrency import polls
 from pghc.topology import Region, View
-
-T = TypeVar("T")
 
 #: Seconds until a running replica must have begun to read its primary's log.
 FOLLOWING = 10.0
@@ -43,7 +38,7 @@ def restore(servers: Servers, say: Say = lambda _: None) -> None:
             here.append(region)
     with ThreadPoolExecutor(len(topology.nodes)) as pool:  # asking one server after the other takes seconds
 
-        def ask(question: Callable[[View, str], T]) -> dict[str, T]:
+        def ask[T](question: Callable[[View, str], T]) -> dict[str, T]:
             """The answer of each region's primary."""
             views = [servers.view(region.name) for region in here]
             answers = pool.map(question, views, [current[view.region].node for view in views])

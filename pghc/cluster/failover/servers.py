@@ -1,7 +1,5 @@
 """The operations that a backend provides for failover."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """The one table of faults and repairs. `Faults` pairs them into blocks, and the live page has buttons for them."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from pghc.cluster.interface import Backend, CanKill, CanPartition, CanPause, CanReplace

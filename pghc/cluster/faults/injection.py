@@ -6,8 +6,6 @@
     with Faults(backend).kill("eu-west-primary"): ...
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

@@ -5,8 +5,6 @@ link, and a journal. Faults must also work on a user's own backend, and when the
 then stay in memory, where only this program sees them.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

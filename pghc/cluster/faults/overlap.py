@@ -4,8 +4,6 @@ A server or link becomes normal with the end of its last fault, in whichever ord
 open fault applies. ``others`` are all other open faults of the cluster, the oldest first.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -159,7 +157,7 @@ def _retry_during_faults(step: Callable[[], object], seconds: float) -> None:
     while True:
         try:
             step()
-        except (ClusterError, Conflict, Unavailable):
+        except ClusterError, Conflict, Unavailable:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.5)

@@ -4,8 +4,6 @@ While a block is open, a guard waits for the end of its process. It then runs th
 guard was killed too, the next program that uses the cluster's faults does so.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator

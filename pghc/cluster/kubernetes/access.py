@@ -4,8 +4,6 @@ Nothing is stored here but what cannot change while the cluster exists. A *machi
 Kubernetes node: one per region, and the control plane.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ Each region's context has the region's name. ``cluster/roll.sh`` makes and chang
 every region's servers are reached through `kubectl port-forward` to the region's gateway, which leads to all servers.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

@@ -5,8 +5,6 @@ learn the address. Meanwhile the port closes every connection, for some seconds 
 tell that from a dead server, so `Kind.view` waits here before it gives out addresses.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from datetime import datetime

@@ -4,8 +4,6 @@ The region's name is in the environment, the topology in ``/etc/pghc``, and pass
 ``/run/secrets/pghc``. Every server has one name in all regions, and the Services of the region lead there.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import json
@@ -15,9 +13,10 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psycopg
+lazy import uvicorn
 
 from pghc.app.direct_connections import open_postgres_async
 from pghc.cluster import settings, topology_files
@@ -35,8 +34,6 @@ HELD = Path("/tmp/held")  # noqa: S108  the pod's own
 
 #: Seconds for which setup waits for the other regions. Then it fails, and its Job tries again.
 PATIENCE = 300.0
-
-T = TypeVar("T")
 
 
 def own_region() -> str:
@@ -119,7 +116,7 @@ async def _expect_streams(connection: bootstrap.Connection, expected: int) -> No
         raise ClusterError(f"{streams} of {expected} readers of the log are connected")
 
 
-async def _retry_until(deadline: float, attempt: Callable[[], Awaitable[T]]) -> T:
+async def _retry_until[T](deadline: float, attempt: Callable[[], Awaitable[T]]) -> T:
     """Try again until ``attempt`` succeeds, and return its result. Raises `ClusterError` at the deadline."""
     said = ""
     while True:
@@ -145,8 +142,6 @@ def _full_name(service: str, namespace: str) -> str:
 
 async def gateway() -> None:
     """Delay and forward all traffic that leaves this region, and take commands on the control port."""
-    import uvicorn  # with the API's packages, which this pod's image has
-
     topology, region = own_topology(), own_region()
     wan = Wan(topology, rewrite_elections=False)  # servers' names lead to the region's own gateway already
     for node, service, port, listens in gateway_ports(topology):

@@ -3,8 +3,6 @@
 Each has a timeout, and none outlives this process.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal
@@ -112,7 +110,7 @@ def run_script(name: str, arguments: Sequence[str], seconds: float, progress: Pr
                 last = step
                 progress(step)
         process.wait(min(seconds, max(deadline - time.monotonic(), 1)))
-    except (TimeoutError, subprocess.TimeoutExpired):
+    except TimeoutError, subprocess.TimeoutExpired:
         raise ClusterError(
             f"cluster/{name} did not end within {seconds:g} s{f'; its last step was: {last}' if last else ''}",
             "Run it again: it continues, or starts from the beginning.",

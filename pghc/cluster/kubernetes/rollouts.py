@@ -3,8 +3,6 @@
 A replaced pod keeps answering for some seconds, so a rollout has ended only when that pod is gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pghc.cluster.kubernetes.access import Access, Json, waiting

@@ -1,7 +1,5 @@
 """The status of a kind cluster: which servers run and answer, why the others do not, and how to bring them back."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -6,8 +6,6 @@ A cancelled caller of ``Writer.run`` leaves only if no other transaction would w
 until it can insert its entry. So a cancellation ends only a wait that is `cancellable`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import inspect
@@ -16,15 +14,13 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
-from typing import TypeVar, cast
+from typing import cast
 
 from ..errors import NotCommitted, SetupError
 from ..support.opening import Connection
 
-Result = TypeVar("Result")
 
-
-async def in_own_thread(
+async def in_own_thread[Result](
     node_id: str, transaction: AbstractContextManager[Connection], function: Callable[[Connection], Result]
 ) -> Result:
     """The result of ``function``, once its ``transaction`` has committed."""

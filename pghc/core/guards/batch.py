@@ -1,7 +1,5 @@
 """The numbers and the connection that pass from turn to turn in a `BatchWriter`, and the guard of each turn."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, suppress

@@ -58,7 +58,7 @@ def update(primaries: Primaries, name: str, change: Callable[[Part], Part]) -> b
                 _request(primaries, partial(zookeeper.create_async, path, data))
             else:
                 _request(primaries, partial(zookeeper.set_async, path, data, version))
-        except (zk.BadVersionError, zk.NodeExistsError):
+        except zk.BadVersionError, zk.NodeExistsError:
             if version == _UNREADABLE:
                 return _not_stored(primaries, path, "the client may not read it")
         except SetupError:

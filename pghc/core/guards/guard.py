@@ -61,7 +61,7 @@ class Guards:
         check_arguments(writer.node_id, (writer.timeout, writer.patience, writer.idle_timeout), writer.local)
 
     @contextmanager
-    def transaction(self, given: Connection | None) -> Iterator["TransactionGuard"]:
+    def transaction(self, given: Connection | None) -> Iterator[TransactionGuard]:
         """The guard of one transaction, on the ``given`` connection or on a new one."""
         writer = self._writer
         deadline = time.monotonic() + writer.timeout
@@ -248,7 +248,7 @@ class TransactionGuard:
         """Tolerate a failed fill of ``entry`` until the deadline, because the owner's primary may return by then."""
         try:
             yield
-        except (psycopg.errors.QueryCanceled, psycopg.errors.LockNotAvailable):
+        except psycopg.errors.QueryCanceled, psycopg.errors.LockNotAvailable:
             pass  # a timeout that connect() has set, so the owner has answered
         except psycopg.OperationalError as error:
             if self.seconds_left():  # otherwise this writer has cut the connection itself

@@ -5,7 +5,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TypeVar
 
 import psycopg
 
@@ -17,8 +16,6 @@ from .arguments import Limits
 from .second_copy import Receipt, receivers_of
 from .session import WriterSession
 from .timers import Watchdog
-
-Answer = TypeVar("Answer")
 
 
 class Observer:
@@ -60,7 +57,7 @@ class Observer:
         with self.in_use():
             self._is_closed = True
 
-    def ask(self, question: Callable[[Connection], Answer], deadline: float) -> Answer:
+    def ask[Answer](self, question: Callable[[Connection], Answer], deadline: float) -> Answer:
         """The answer on the kept connection, or on a new one if that has broken. Raises `TimeoutError`."""
         if not self._asking.acquire(timeout=max(deadline - time.monotonic(), 0)):
             raise TimeoutError("the primary did not answer in time")
@@ -119,7 +116,7 @@ class Observer:
         session.db.autocommit = True
         return session
 
-    def _run(self, session: WriterSession, question: Callable[[Connection], Answer], deadline: float) -> Answer:
+    def _run[Answer](self, session: WriterSession, question: Callable[[Connection], Answer], deadline: float) -> Answer:
         try:
             with self._watchdog.watching(session, deadline):
                 return question(session.db)

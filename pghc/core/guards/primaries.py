@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ..chain import START, Row
 from ..connections import connected, name_of, query
@@ -14,8 +14,6 @@ from ..support.opening import Connect, Connection
 from ..support.protocols import Numbers
 from ..support.statements import tighten
 from .paths import Ids, known_ids
-
-Answer = TypeVar("Answer")
 
 #: How long the other primaries may take to answer. The question must leave the transaction most of its time.
 ASK_SECONDS = 4.0
@@ -113,7 +111,7 @@ class Primaries:
         """The other node_ids that have run a transaction."""
         return self._known_ids(new={}).keys() - {self.node_id}
 
-    def ask(self, others: Collection[str], question: Callable[[Connection], Answer]) -> dict[str, Answer]:
+    def ask[Answer](self, others: Collection[str], question: Callable[[Connection], Answer]) -> dict[str, Answer]:
         """The answers of those primaries that answer soon, one for each. One that is down must not stop this region."""
         answers: dict[str, tuple[str, Answer]] = {}  # by the primary's id, because it may have several node_ids
 

@@ -8,8 +8,6 @@ but no primary could continue from its copy. Postgres tells an ordinary role onl
 is inferred. A role with ``pg_read_all_stats`` can identify every replica and region that is connected.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -68,7 +68,7 @@ class Values(NamedTuple):
     step: int
     remainder: int
 
-    def overlap(self, other: "Values") -> bool:
+    def overlap(self, other: Values) -> bool:
         """1, 4, 7, ... never meets 2, 5, 8, ..., but it meets 2, 4, 6, ..."""
         if max(self.low, other.low) > min(self.high, other.high):
             return False

@@ -1,7 +1,5 @@
 """The one connection of a `BatchWriter`. Each block gets it as ``connect`` has made it, and cannot keep it."""
 
-from __future__ import annotations
-
 import copy
 import select
 import selectors

@@ -1,11 +1,9 @@
 """Reads the catalog of a primary, within a timeout and without changing anything."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 import psycopg
 from psycopg import sql
@@ -29,7 +27,6 @@ SAME_TEXT_EVERYWHERE = """set local search_path = ''; set local timezone = 'UTC'
 _SESSION = f"""{SAME_TEXT_EVERYWHERE}; set local transaction_read_only = on; set local client_encoding = 'UTF8';
     set local jit = off; set local stats_fetch_consistency = none; set local check_function_bodies = on"""
 
-Row = TypeVar("Row")
 #: A row by the names of its columns.
 Fields = dict[str, Any]
 
@@ -43,7 +40,7 @@ class PrimaryCatalog:
         self.timeout = timeout
         results = dict(zip(_QUERIES, self.ask_all(_QUERIES.values()), strict=True))
 
-        def read(row_type: type[Row]) -> list[Row]:
+        def read[Row](row_type: type[Row]) -> list[Row]:
             return [row_type(**fields) for fields in results[row_type]]
 
         [self.server] = read(rows.ServerRow)
@@ -103,7 +100,7 @@ class PrimaryCatalog:
                 pending += self.types[name].parts
         return {name: user_type for name, user_type in self.types.items() if name in found}
 
-    def read_again(self, row_type: type[Row]) -> list[Row]:
+    def read_again[Row](self, row_type: type[Row]) -> list[Row]:
         return [row_type(**fields) for fields in self.ask(_QUERIES[row_type])]
 
     def ask(self, query: str) -> list[Fields]:
@@ -169,7 +166,7 @@ def _sequence_row(fields: Fields) -> rows.SequenceRow:
     return rows.SequenceRow(**fields)._replace(columns=columns)
 
 
-def _group_by(found: Iterable[Row], key: Callable[[Row], str]) -> defaultdict[str, list[Row]]:
+def _group_by[Row](found: Iterable[Row], key: Callable[[Row], str]) -> defaultdict[str, list[Row]]:
     groups = defaultdict(list)
     for row in found:
         groups[key(row)].append(row)

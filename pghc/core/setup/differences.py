@@ -6,9 +6,8 @@ A repair adds what a primary lacks, and drops nothing. Where definitions disagre
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Generic
 
-from .catalog import CHAIN, PrimaryCatalog, Row
+from .catalog import CHAIN, PrimaryCatalog
 from .functions import applied_functions
 from .report import Problem, listed
 from .rows import (
@@ -29,7 +28,7 @@ MIGRATE = "Run the migration that makes them equal."
 
 
 @dataclass(frozen=True)
-class Mismatch(Generic[Row]):
+class Mismatch[Row]:
     """A database object that is missing on one primary, or differs there from its most frequent definition.
 
     ``primary`` has the object ``own``, or none, where ``other`` has the ``usual`` one.
@@ -71,7 +70,7 @@ def check_differences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
         yield from _compare_expression_indexes(having, table)
 
 
-def _compare(
+def _compare[Row](
     found: Mapping[PrimaryCatalog, Mapping[str, Row]], essence: Callable[[Row], Hashable] = lambda _: None
 ) -> Iterator[Mismatch[Row]]:
     """The mismatches among objects of equal name. ``essence`` gives the part that must be equal, by default none.

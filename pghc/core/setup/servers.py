@@ -1,7 +1,5 @@
 """Part of `check_setup`: the settings of servers and roles, and leftover replication origins."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple

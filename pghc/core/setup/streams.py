@@ -119,7 +119,7 @@ def _address(target: PrimaryCatalog, subscription: Subscription) -> tuple[object
     try:
         parts = conninfo_to_dict(rows[0]["subconninfo"])
         return parts.get("host"), int(parts.get("port") or 5432), parts.get("dbname", target.server.dbname)
-    except (psycopg.ProgrammingError, ValueError):
+    except psycopg.ProgrammingError, ValueError:
         return None
 
 

@@ -1,7 +1,5 @@
 """The SQL that checks and configures the connection of a writer, and removes a replication origin from it."""
 
-from __future__ import annotations
-
 import logging
 from typing import Any
 

@@ -3,8 +3,6 @@
 A kernel sees a cell only when it runs. So an edit that has not been run is not noticed.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import traceback

@@ -4,8 +4,6 @@ Plain data is written as its value. Every other name gets the statements that ha
 which they ran. Where no such statement is known, as in a script, the value must be importable or have a source.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import inspect

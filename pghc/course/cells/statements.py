@@ -3,8 +3,6 @@
 One cell often has both a function that an answer may call, and an experiment. So the unit is the statement.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import re
@@ -50,7 +48,7 @@ def statements_of(source: str, cell: int | None = None) -> list[CellStatement]:
         code = TransformerManager().transform_cell(_WRAPPING_MAGIC.sub("#", source))
         lines = code.encode().splitlines(keepends=True)
         return [_statement(lines, node, cell) for node in ast.parse(code).body]
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # the parser raises the last two for deep code
+    except SyntaxError, ValueError, RecursionError, MemoryError:  # the parser raises the last two for deep code
         return [CellStatement(source, cell, has_syntax_error=True)]
 
 
@@ -143,7 +141,7 @@ def _statement(lines: list[bytes], node: ast.stmt, cell: int | None) -> CellStat
     uses_at_once = frozenset(each.get_name() for each in table.get_symbols() if each.is_referenced())
     if isinstance(node, ast.AugAssign):  # symtable counts `x += 1` only as an assignment
         uses_at_once |= defines
-    # Since Python 3.14, annotations have a scope of their own, which a call does not run
+    # Annotations have a scope of their own, which a call does not run
     bodies = [each for each in table.get_children() if each.get_name() != "__annotate__"]
     is_definition = isinstance(node, _DEFINITIONS)
     has_no_effect = is_definition or isinstance(node, ast.ClassDef) or bool(uses & _OF_EXPERIMENTS)

@@ -4,8 +4,6 @@ Python keeps a function after its code has changed, and imports each file only o
 changed files again, and refuses objects that come from an earlier text of a cell.
 """
 
-from __future__ import annotations
-
 import dis
 import inspect
 import linecache
@@ -15,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 import psutil
 
@@ -23,10 +21,8 @@ from pghc.course.cells.cell_history import DefinitionOrigin, is_outdated, origin
 from pghc.errors import OUR_FOLDERS, BadInput, raised
 from pghc.lab.notebook.shell import current_shell
 
-T = TypeVar("T")
 
-
-def newest(answer: T) -> T:
+def newest[T](answer: T) -> T:
     """The answer itself, or its new version if its file has changed. Raises `BadInput` if it has outdated parts."""
     answer = _from_newest_file(answer)
     for part in parts_of(answer):
@@ -127,7 +123,7 @@ def folder_of(module: ModuleType) -> Path:
     return file.parents[depth + 1 if file.name == "__init__.py" else depth]
 
 
-def _from_newest_file(answer: T) -> T:
+def _from_newest_file[T](answer: T) -> T:
     """The version of an answer that its file has now. Raises `BadInput` if that cannot be imported."""
     loaded = _modules_beside(answer)
     member = _members.get(id(answer))

@@ -4,8 +4,6 @@ A check may call the code thousands of times. It calls `new_case` before each ca
 fails. So what is left at the end belongs to the counterexample. While a debugger is active, all output passes.
 """
 
-from __future__ import annotations
-
 import io
 import logging
 import os

@@ -1,7 +1,5 @@
 """What the checks of several lessons demand of an answer that appends an entry to the chain."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from hashlib import md5

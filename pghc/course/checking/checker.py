@@ -2,8 +2,6 @@
 
 # ruff: noqa: SLF001 (`Result` is public, so the fields that only this module reads have an underscore)
 
-from __future__ import annotations
-
 import ast
 import html
 import inspect
@@ -16,7 +14,9 @@ from dataclasses import dataclass, field, replace
 from functools import wraps
 from textwrap import dedent
 from types import FunctionType
-from typing import TYPE_CHECKING, ParamSpec, Protocol
+from typing import Protocol
+
+lazy import pandas as pd
 
 from pghc.course.cells.versions import newest
 from pghc.course.checking.captured_prints import excerpt, held_back, is_graded
@@ -29,19 +29,16 @@ from pghc.lab.notebook.shell import current_shell
 from pghc.lab.notebook.short_errors import advice_for_full, is_full
 from pghc.lab.notebook.time_limits import Stuck, allowing_debuggers, offer_post_mortem
 from pghc.lab.transient_errors import OF_SERVERS, Errors
-
-if TYPE_CHECKING:  # most checks draw nothing, and matplotlib takes a second to import
-    import pandas as pd
-
-    from pghc.lab.plots import Plot
-
-P = ParamSpec("P")
+lazy from pghc.lab.plots import Plot
 
 UNANSWERED = "There is no answer yet: write one into the cell above, run it, and run this one again."
 PRINTS_HIDDEN = "A check shows what your answer prints only for a case that fails."
 PRINTED = "In this case, your answer printed:"
 _POST_MORTEM = "To look at your variables at this exception, run %debug in a new cell."
 _STILL_RUNNING = "Python could not end your answer yet. Unless it is only in a long sleep, restart the kernel."
+
+#: A dataclass evaluates the annotations of its fields, but not this. Most checks need no matplotlib.
+type _Picture = Plot | None
 
 _OF_SERVERS: Errors = (ClusterError, Unavailable, *OF_SERVERS)
 
@@ -92,7 +89,7 @@ class Result:
 
     passed: bool | None
     text: str
-    picture: Plot | None = None
+    picture: _Picture = None
     printed: str = field(default="", kw_only=True)
     folded: str = field(default="", kw_only=True)
     _trace: _FailedCalls | None = field(default=None, kw_only=True)
@@ -166,7 +163,7 @@ def unwritten(answer: object) -> bool:
         return answer is ...
     try:
         [function] = ast.parse(dedent(inspect.getsource(answer))).body
-    except (OSError, SyntaxError, ValueError):
+    except OSError, SyntaxError, ValueError:
         return False
     if not isinstance(function, ast.FunctionDef):
         return False
@@ -181,7 +178,7 @@ def is_missing(answer: object) -> bool:
     return unwritten(answer) or any(answer is model for model in stand_ins)
 
 
-def checker(examine: Callable[P, str]) -> Callable[P, Result]:
+def checker[**P](examine: Callable[P, str]) -> Callable[P, Result]:
     """Turn a function into a check. The function returns a sentence for green, and raises `Wrong` for red.
 
     An answer that is None or empty, or raises NotImplementedError, counts as missing. Under nbgrader a wrong or missing

@@ -3,8 +3,6 @@
 Only evidence counts that does not come from the answer. Its errors and its delays prove nothing.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 A timer looks at the main thread's stack now and then, so the calls cost nothing extra: a search makes millions of them.
 """
 
-from __future__ import annotations
-
 import ctypes
 import inspect
 import signal

@@ -7,20 +7,16 @@ BusyServer  every call takes longer
 TimingOut   a wait ends with TimeoutError, without the minute that this takes
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from threading import Event
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from kazoo.exceptions import ConnectionLoss
 
 from pghc.lab.notebook.time_limits import ends_within
-
-T = TypeVar("T")
 
 #: A function that polls has no last call, so only this many are interrupted.
 MOST_CALLS = 40
@@ -48,7 +44,7 @@ class Interruption:
     _counted: int = 0
     note: Callable[[str], object] = lambda _text: None
 
-    def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+    def around[T](self, call: str, send: Callable[[], T], *, changes: bool) -> T:
         """Make a call through ``send``, and pause after it or lose it if that is due."""
         if (self.lose and not changes) or not self._count_call():
             return send()
@@ -100,7 +96,7 @@ class Overtaking(Streak):
         self._begin_rival = begin_rival
         self._rival: Future[Any] | None = None
 
-    def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+    def around[T](self, call: str, send: Callable[[], T], *, changes: bool) -> T:
         if changes and self._count_call() and (self._rival is None or self._rival.done()):
             self._rival = self._begin_rival()
             ends_within(self._rival, OVERTAKING_SECONDS)
@@ -115,7 +111,7 @@ class BusyServer(Interruption):
         self.reached.set()  # it never pauses
         self._seconds = seconds
 
-    def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+    def around[T](self, call: str, send: Callable[[], T], *, changes: bool) -> T:
         time.sleep(self._seconds)
         return send()
 
@@ -127,7 +123,7 @@ class TimingOut(Interruption):
         super().__init__(at=3)
         self.reached.set()  # it never pauses
 
-    def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+    def around[T](self, call: str, send: Callable[[], T], *, changes: bool) -> T:
         if self._count_call():
             self.note("its wait ends with TimeoutError")
             raise TimeoutError("the entry has not arrived")

@@ -3,8 +3,6 @@
 `faults` lists what can happen to those calls, and `steps` turns the record into a red result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from functools import partial

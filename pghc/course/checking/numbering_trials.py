@@ -1,7 +1,5 @@
 """Trials of a reader's function that gives each request a number: at the same time, again, paused, and with losses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager

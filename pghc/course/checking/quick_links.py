@@ -1,7 +1,5 @@
 """Links without a delay, for cases that need many writes to ZooKeeper in a row, but no lag."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 

@@ -1,7 +1,5 @@
 """The steps of a failed case, as a red result shows them: the most telling ones on one screen, and all in a fold."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A reader's function names no steps. It gets subclasses of kazoo's client and of 
 call through a `WatchedClient`.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -13,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import partial, wraps
 from inspect import signature
-from typing import Any, Protocol, Self, TypeVar, cast
+from typing import Any, Protocol, Self, cast
 from uuid import uuid4
 
 import psycopg
@@ -61,7 +59,7 @@ class WatchedClient:
                 self.zk.start(CONNECT_SECONDS)
             self.resources = stack.pop_all()
 
-    def call(self, call: str, send: Callable[[], T], *, changes: bool = False) -> T:
+    def call[T](self, call: str, send: Callable[[], T], *, changes: bool = False) -> T:
         """The result of ``send``, unless an interruption is due."""
         if self._ended:
             raise CheckOver
@@ -88,7 +86,7 @@ class WatchedClient:
             self.interruption.resumed.set()
         self.resources.close()
 
-    def watch(self, call: str, send: Callable[[], T], show: Callable[[T], str], *, changes: bool = False) -> T:
+    def watch[T](self, call: str, send: Callable[[], T], show: Callable[[T], str], *, changes: bool = False) -> T:
         """Make the call, and note it as a step. ``show`` puts its reply into words."""
 
         def send_and_note() -> T:
@@ -159,7 +157,6 @@ def move_to_new_folder(db: Database, clients: list[WatchedClient], znodes: Itera
 
 # ZooKeeper
 
-T = TypeVar("T")
 
 HOUR_MS = 3_600_000
 #: The methods of a transaction, by the class of the operation that they add.
@@ -175,7 +172,7 @@ class _ZooKeeperWatcher(Protocol):
     traffic_bytes: int
     has_ephemeral_nodes: bool
 
-    def watch(self, call: str, send: Callable[[], T], show: Callable[[T], str], *, changes: bool) -> T:
+    def watch[T](self, call: str, send: Callable[[], T], show: Callable[[T], str], *, changes: bool) -> T:
         """Make a request through ``send`` under the check's control. ``changes`` marks a write."""
 
 
@@ -191,7 +188,7 @@ class _ThreadState(threading.local):
 _thread = _ThreadState()
 
 
-def _run_in_kazoo(work: Callable[[], T]) -> T:
+def _run_in_kazoo[T](work: Callable[[], T]) -> T:
     """Run ``work`` with its requests marked as kazoo's own, so that the check ignores them."""
     _thread.is_in_kazoo = True
     try:
@@ -207,7 +204,7 @@ class _MarkingHandler(UntracedThreads):
         return super().spawn(_run_in_kazoo, partial(func, *args, **kwargs))
 
 
-def _blocking(method: Callable[..., T]) -> Callable[..., T]:
+def _blocking[T](method: Callable[..., T]) -> Callable[..., T]:
     """A blocking method of kazoo that keeps its call for the steps, before kazoo adds the default arguments."""
 
     @wraps(method)
@@ -399,7 +396,7 @@ class _PostgresWatcher(Protocol):
     note: Callable[[str], CaseStep]
     sql_prefix: str
 
-    def watch(self, call: str, send: Callable[[], T], show: Callable[[T], str]) -> T:
+    def watch[T](self, call: str, send: Callable[[], T], show: Callable[[T], str]) -> T:
         """Run a statement through ``send`` under the check's control. ``call`` describes the statement."""
 
 
@@ -444,7 +441,7 @@ class _WatchedConnection(psycopg.Connection[Any]):
     def tpc_rollback(self, xid: psycopg.Xid | str | None = None) -> None:
         self.pass_on(f"tpc_rollback('{xid}')", partial(super().tpc_rollback, xid))
 
-    def pass_on(self, call: str, send: Callable[[], T]) -> T:
+    def pass_on[T](self, call: str, send: Callable[[], T]) -> T:
         """The result of ``send``, once the watcher has let it pass."""
         return self.watcher.watch(self.watcher.sql_prefix + call, send, _cursor_in_words)
 
@@ -456,7 +453,7 @@ class _WatchedCursor(psycopg.Cursor[Any]):
     def executemany(self, query: Any, params_seq: Any, **options: Any) -> None:
         self._pass_on(super().executemany, query, params_seq, options)
 
-    def _pass_on(self, method: Callable[..., T], query: Any, params: Any, options: dict[str, Any]) -> T:
+    def _pass_on[T](self, method: Callable[..., T], query: Any, params: Any, options: dict[str, Any]) -> T:
         text = query.as_string(self) if isinstance(query, sql.Composable) else query
         if isinstance(text, str):
             text = " ".join(text.split())

@@ -1,7 +1,5 @@
 """The check of lesson 01."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import permutations
 from random import Random

@@ -1,10 +1,9 @@
 """The checks of lesson 02."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from random import Random
+from typing import Any
 
 import psycopg
 
@@ -160,8 +159,8 @@ def _first_wrong(rows: list[Row]) -> tuple[int, str] | None:
     return None
 
 
-def _change_entry(rows: Sequence[Row], zk_id: int, **changes: str) -> list[Row]:
-    return [Row(**row._asdict() | changes) if row.zk_id == zk_id else row for row in rows]
+def _change_entry(rows: Sequence[Row], zk_id: int, **changes: Any) -> list[Row]:
+    return [row._replace(**changes) if row.zk_id == zk_id else row for row in rows]
 
 
 def _reported_ids(connection: Connection, query: str, rows: Sequence[Row]) -> list[object]:

@@ -1,7 +1,5 @@
 """The checks of lesson 03."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from itertools import product

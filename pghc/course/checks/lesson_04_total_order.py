@@ -1,14 +1,11 @@
 """The checks of lesson 04."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial, wraps
 from itertools import product
 from random import Random
-from typing import ParamSpec
 
 import psycopg
 from kazoo.client import KazooClient
@@ -39,7 +36,6 @@ from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 from pghc.lab.notebook.time_limits import ends_within, is_set_within
 
-P = ParamSpec("P")
 Wait = Callable[[Connection, int, float], str]
 #: The entries that a region has, and those that may arrive next
 _Arrivals = tuple[list[Row], list[Row]]
@@ -181,7 +177,7 @@ def wait_for(lab: Lab, answer: Wait) -> str:
     return "You wait for exactly that entry, and you give up with an error if it does not come."
 
 
-def _slow_only_twice(trial: Callable[P, Wrong | None]) -> Callable[P, None]:
+def _slow_only_twice[**P](trial: Callable[P, Wrong | None]) -> Callable[P, None]:
     """Repeat a case that returns a complaint of slowness, because the machine may have stalled. Raise the second."""
 
     @wraps(trial)

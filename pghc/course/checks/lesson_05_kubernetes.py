@@ -1,7 +1,5 @@
 """The check of lesson 05: the reader's writer waits for the preceding entry, and commits its own with a comment."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from functools import partial

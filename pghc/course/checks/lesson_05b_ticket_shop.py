@@ -1,7 +1,5 @@
 """The check of lesson 05b: the reader's auditor judges the regions' answers to ``GET /chain/recent``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations, pairwise
 from random import Random

@@ -1,10 +1,7 @@
 """The checks of lesson 06: a transaction that needs no order, and the fewest transactions that must be ordered."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING
 
 import psycopg
 
@@ -13,10 +10,7 @@ from pghc.course.checking.checker import Wrong, checker
 from pghc.course.checking.steps import brief
 from pghc.errors import BadInput
 from pghc.lab.lab import Lab
-
-if TYPE_CHECKING:
-    from pghc.explore import Case, Result
-
+lazy from pghc.explore import Case, Result, explore
 
 LIKES = "select sum(likes) from tally"
 IDS = "select id from tally"
@@ -139,8 +133,6 @@ def least_order(schema: str, transactions: Mapping[str, str], ordered: Collectio
 
 def _run_explore(schema: str, transactions: Mapping[str, str], ordered: Collection[str]) -> Result:
     """Run `explore`, and raise `Wrong` if it refuses the input or warns."""
-    from pghc.explore import explore  # every lesson imports `checks`, and only this one needs explore
-
     try:
         result = explore(schema, dict(transactions), ordered=ordered, repeats=0)
     except BadInput as error:

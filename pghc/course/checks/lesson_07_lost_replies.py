@@ -1,7 +1,5 @@
 """The checks of lesson 07: an idempotent sequencer, and a client that retries."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Sequence

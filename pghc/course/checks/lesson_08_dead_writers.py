@@ -1,7 +1,5 @@
 """The checks of lesson 08: filling the number of another writer, and a write that is fenced."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
@@ -232,7 +230,7 @@ class _Gaps:
             with connection.transaction():
                 connection.execute("set local lock_timeout = '100ms'")
                 comment = self._insert(entry)
-        except (psycopg.errors.UniqueViolation, psycopg.errors.LockNotAvailable):
+        except psycopg.errors.UniqueViolation, psycopg.errors.LockNotAvailable:
             return False
         self._comments.add(comment)
         return True

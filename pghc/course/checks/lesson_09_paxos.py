@@ -5,8 +5,6 @@ leaders act in the order of their epochs and some messages are lost, and only su
 then add what the search lacks: more servers, large epochs with gaps, and values of other kinds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations, permutations
 from random import Random

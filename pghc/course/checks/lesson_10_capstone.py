@@ -1,7 +1,5 @@
 """The check of lesson 10: a writer that depends on no other writer and on no other region's primary."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -19,6 +17,7 @@ from pghc.course.checking.watched_clients import WatchedClient, clients_of, move
 from pghc.errors import BadInput
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
+lazy from pghc.lab.plots import fork_tree
 
 Append = Callable[[psycopg.Connection[Any], KazooClient, str, str], int]
 
@@ -221,8 +220,6 @@ def _stage(db: Database, number: int) -> Iterator[None]:
     try:
         yield
     except Wrong as wrong:
-        from pghc.lab.plots import fork_tree  # matplotlib takes long to import
-
         rows = _entries(db)
         first = max(1, rows[-1].zk_id - ENTRIES_SHOWN + 1) if rows else 1
         wrong.picture = fork_tree(rows, first, nodes=db.regions) if _mistake_in(rows) else None

@@ -1,7 +1,5 @@
 """The check of lesson 11: the reader's choice of a server, on real replicas of which one lags."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial

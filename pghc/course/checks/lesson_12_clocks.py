@@ -1,7 +1,5 @@
 """The checks of lesson 12: vector clocks, and the SQL condition that holds back a write until its causes arrive."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from itertools import permutations, product

@@ -3,12 +3,9 @@
 Its runs go from the calm to the hard ones, so that a reader meets one fault at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from kazoo.client import KazooClient
 from psycopg import sql
@@ -25,8 +22,6 @@ from pghc.lab.broadcast_properties import first_broken
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 from pghc.lab.transient_errors import OF_LIBRARIES
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -116,7 +111,7 @@ def total_order_broadcast(lab: Lab, broadcast: Broadcast, deliver: Deliver) -> s
 class _LostCall(Interruption):
     """Loses a call to ZooKeeper, also one that only reads."""
 
-    def around(self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+    def around[T](self, call: str, send: Callable[[], T], *, changes: bool) -> T:
         is_for_zookeeper = call.removeprefix("the result of ").startswith("zk.")
         return super().around(call, send, changes=changes or is_for_zookeeper)
 

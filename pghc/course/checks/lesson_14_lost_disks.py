@@ -5,8 +5,6 @@ the first rows of the lost one, and continues there. The faults combine, because
 that the table has had, also from those in the middle of an overtaken or failed payment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Then it compares that rule with Raft's, which also finds a rule that is safe only because it refuses too much.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -14,6 +12,7 @@ from pghc.course.raft.moments import Moment, ShownServer, describe_loss
 from pghc.course.raft.search import compare
 from pghc.course.raft.search.rules import Answer, RaftRules, cache_rules, wrap_readers_rules
 from pghc.course.raft.search.runs import ENTRIES, NAMES, TERMS, LostEntrySearch, ask_again, newest_leader, search
+lazy from pghc.course.raft.figures import draw_logs
 
 
 @dataclass(frozen=True, repr=False)
@@ -84,8 +83,6 @@ def _search_for_loss(rules: RaftRules) -> SearchResult:
         covered = f"three servers reach with up to {TERMS} terms and {ENTRIES} entries in a log"
         text = f"No committed entry is lost in the {searched.states:,} states that {covered}"
         return SearchResult(True, f"{text}, where a message and its reply are one step.")
-
-    from pghc.course.raft.figures import draw_logs
 
     with one_case():
         ask_again(searched.run, cache_rules(rules))

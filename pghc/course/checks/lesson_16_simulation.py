@@ -1,7 +1,5 @@
 """The checks of lesson 16: a whole server under the random steps of many seeds, and the reader's invariant."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

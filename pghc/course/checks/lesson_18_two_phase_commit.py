@@ -4,8 +4,6 @@ A transaction must get one decision in ZooKeeper, whoever proposes what. The rea
 that dies or stalls at each step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """The stages of the project "Raft from the paper". Each is a strict simulation without the faults of later stages."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any, NamedTuple

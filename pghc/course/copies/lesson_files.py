@@ -1,7 +1,5 @@
 """The built-in lessons: where they are, and how their questions and predictions are prepared for a student."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, MutableMapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads a saved notebook within limits on its size and its depth, and replaces a file as a whole."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from pathlib import Path

@@ -6,8 +6,6 @@ The colours come from the saved notebooks. Nothing is run, and no file is change
 of its checks, so the student may rename it, or move it to another folder.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

@@ -9,8 +9,6 @@ Files that only an earlier version had are removed if the reader has changed non
 The start page lists each lesson that is left from an earlier version, because it may no longer run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator, Mapping

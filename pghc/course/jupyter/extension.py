@@ -7,8 +7,6 @@
 
 # ruff: noqa: TRY400 (our errors say what to do, and a traceback would hide that)
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -4,8 +4,6 @@ A saved notebook holds only the id of a widget, and the widget itself ends with 
 "Error displaying widget" in its place. Without the id, it shows the text that the output also has.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from pathlib import Path

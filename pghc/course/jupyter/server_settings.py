@@ -1,11 +1,11 @@
 """The settings of every Jupyter server that delivers the lessons: that of `pghc lab`, of the image, or of a hub."""
 
-from __future__ import annotations
-
 import os
 import sys
 import sysconfig
 from pathlib import Path
+
+lazy import zmq
 
 #: This configuration turns on our extension beside the user's own, renders Markdown, and does not ask about news.
 SETTINGS = Path(__file__).parent / "config"
@@ -15,8 +15,6 @@ KERNELS = Path(sysconfig.get_path("data"), "share/jupyter")
 
 def for_students() -> dict[str, object]:
     """Settings by name, such as "LabApp.news_url"."""
-    import zmq
-
     path = _search_path(str(Path(sys.executable).parent), os.environ.get("PATH"))  # so a terminal finds pghc
     return {
         "ServerApp.contents_manager_class": "pghc.course.jupyter.reopening.LessonFiles",

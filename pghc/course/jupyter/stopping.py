@@ -4,8 +4,6 @@ Each tab keeps a WebSocket open, and sends the list of its unsaved files wheneve
 makes it save, and answer with that list. The message's text, if it has one, is shown to the student.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -4,8 +4,6 @@ The tags ``exercise-NAME`` and ``check-NAME`` give nbgrader's metadata. The solu
 which keeps them out of the release.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import re

@@ -1,7 +1,5 @@
 """Runs one check with the statements that it needs, in a kernel of its own."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -3,8 +3,6 @@
 Students copy, paste and convert cells. nbgrader then blames an old format, and stops grading the whole class.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

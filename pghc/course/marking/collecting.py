@@ -1,7 +1,5 @@
 """Collects an assignment from the hub and from downloads, and finds the work that is late or may be."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

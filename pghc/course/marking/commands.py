@@ -3,8 +3,6 @@
 Marking also lists the marks that would surprise a student, so that the teacher can look at them first.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -3,8 +3,6 @@
 The file is the teacher's, and the module names in it are stored data. If this package moves, add it to `_MOVED`.
 """
 
-from __future__ import annotations
-
 import re
 import stat
 from collections.abc import Iterator

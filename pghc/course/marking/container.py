@@ -4,8 +4,6 @@ The job goes in as one line of JSON, and the result comes out as one. The contai
 also ends with a killed parent. For a trusted submission, a plain process does the same job.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

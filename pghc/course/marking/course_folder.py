@@ -1,7 +1,5 @@
 """Makes and updates the directory of an nbgrader course. It keeps what the teacher has changed or released."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ The deadline is nbgrader's. The extensions are in a file, because nbgrader can e
 already collected, and ignores that extension when it collects.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The step of `nbgrader zip_collect` that says which student and which file of the assignment a download is."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import tarfile

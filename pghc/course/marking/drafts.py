@@ -4,8 +4,6 @@ A student runs cells in any order, and keeps old attempts. So the draft that was
 its check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from itertools import groupby
 

@@ -4,8 +4,6 @@ All students have one uid, so a shared exchange would keep nothing private. Each
 ``students``, and only the released assignments in ``shared`` are the same for all.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import stat

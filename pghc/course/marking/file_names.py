@@ -1,7 +1,5 @@
 """Tells whose submission a downloaded file is, and which file of the assignment."""
 
-from __future__ import annotations
-
 import filecmp
 import re
 import unicodedata
@@ -182,5 +180,5 @@ def grade_ids(file: Path) -> set[str]:
     try:
         cells = read_json(file)["cells"]
         return {cell["metadata"].get("nbgrader", {}).get("grade_id") for cell in cells} - {None}
-    except (BadInput, KeyError, TypeError, AttributeError):  # it is not a notebook
+    except BadInput, KeyError, TypeError, AttributeError:  # it is not a notebook
         return set()

@@ -4,8 +4,6 @@ Those pages show what students have written, and this server runs outside any co
 could run code: it has no kernel, no terminal, and none of Formgrader's own ways to collect or mark.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

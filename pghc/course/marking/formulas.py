@@ -1,7 +1,5 @@
 """Turns a formula of LaTeX into MathML, which a browser draws without a script."""
 
-from __future__ import annotations
-
 import html
 import re
 from xml.etree.ElementTree import tostring

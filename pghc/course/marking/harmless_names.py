@@ -1,7 +1,5 @@
 """Keeps the names that students choose from acting in a terminal or in a spreadsheet."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

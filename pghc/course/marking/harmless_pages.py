@@ -3,8 +3,6 @@
 nbconvert's own ``sanitize_html`` is not enough, because nbgrader's templates ignore it for text cells.
 """
 
-from __future__ import annotations
-
 import html
 import mimetypes
 import re

@@ -1,7 +1,5 @@
 """Tells a teacher what `make course` has made of the folder with their own lessons."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Finds the files that a lesson names in its text, its code or its modules."""
 
-from __future__ import annotations
-
 import html
 import re
 import unicodedata

@@ -1,7 +1,5 @@
 """Runs nbgrader's own commands in a course, and reads their log."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The steps of `nbgrader autograde` and `nbgrader export` that the course's configuration replaces."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Makes a release either whole or not at all. nbgrader deletes the old one before it tries the new one."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 The name that a course website has given is kept, so that feedback and marks can go back under it.
 """
 
-from __future__ import annotations
-
 import zipfile
 from collections.abc import Iterable, Mapping
 from hashlib import sha256

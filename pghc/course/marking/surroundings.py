@@ -5,8 +5,6 @@ the verdict that marking will give, also for an answer that can do without them.
 files, so that Validate can ask them to hand those in.
 """
 
-from __future__ import annotations
-
 import builtins
 import errno
 import importlib

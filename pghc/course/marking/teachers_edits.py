@@ -3,8 +3,6 @@
 Each file that a command writes there leaves a receipt in the course, so a course can be moved or copied.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

@@ -3,8 +3,6 @@
 nbgrader's own handler would run the whole lesson, by other rules than the marking, and block the server meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import html
 import re

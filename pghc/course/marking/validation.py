@@ -1,7 +1,5 @@
 """`pghc validate`: marks a student's saved notebook as the teacher's machine will, but without the model solutions."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

@@ -6,8 +6,6 @@
 - A check that passes without the model solutions, as the student's Validate runs it, gets its point.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

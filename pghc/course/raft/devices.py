@@ -1,7 +1,5 @@
 """The disk and the clock that lesson 16's server gets as arguments, in a process and in the simulation."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

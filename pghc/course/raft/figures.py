@@ -1,7 +1,5 @@
 """The figures of Raft servers: their logs, with a panel for each moment, and their roles over time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import groupby, pairwise
 from math import inf

@@ -1,7 +1,5 @@
 """What the figures show of a searched, simulated or real run, as plain data. It needs no matplotlib."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

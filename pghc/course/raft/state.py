@@ -4,8 +4,6 @@ The invariants, the checks of progress, the figures and the real processes all r
 The server may use enums, entries of its own form, a dummy entry and a snapshot.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What a plan takes for granted. A router sees operations, and not the ids and values with which they were tried."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from enum import StrEnum

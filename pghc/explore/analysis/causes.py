@@ -1,7 +1,5 @@
 """Groups the conflicts of all pairs into causes. Each cause gets the one run that shows its worst harm."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass

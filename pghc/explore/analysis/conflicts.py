@@ -1,7 +1,5 @@
 """Lists what is wrong in all groups, one column or table at a time, and applies the entries of ``[accept]``."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

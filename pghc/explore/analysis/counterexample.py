@@ -1,7 +1,5 @@
 """Chooses the run for a story, and the fewest of its steps that show the finding."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, combinations
 from typing import Literal, NamedTuple

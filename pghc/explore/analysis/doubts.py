@@ -1,7 +1,5 @@
 """Why an operation without a finding may still need order. "Anywhere" needs evidence, and a group needs none."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 

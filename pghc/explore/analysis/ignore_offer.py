@@ -3,8 +3,6 @@
 ``last_seen`` and ``deleted_at`` both get the present time. Only what the operations do with them tells them apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from itertools import chain
 

@@ -4,8 +4,6 @@ If a group runs in one region, every region sees its operations in one order. No
 plan holds if no schedule is wrong in which the regions agree on each group by itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import combinations

@@ -1,7 +1,5 @@
 """All that an exploration has found: its causes, warnings and doubts, the plan, and whether it passes."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Says which kind of anomaly a wrong run shows, and in which column or table. Each rule has an example."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain, combinations, permutations
 

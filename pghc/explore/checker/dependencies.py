@@ -1,7 +1,5 @@
 """Whether one transaction may have read what another one writes. If a read set leaves that open, it may have."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from itertools import permutations

@@ -8,8 +8,6 @@ on the same last row. A salt looks just the same, but its transaction has read n
 ``normalization`` says what it has discarded, and ``dependencies`` what a transaction may have read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from enum import Enum, auto
 from typing import NamedTuple

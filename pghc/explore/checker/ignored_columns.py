@@ -5,8 +5,6 @@ time, a UUID or a long value that the column holds. We hide neither if the pair 
 or value. If the pair only inserts into the table, we hide only the values that are new in each run.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace

@@ -4,8 +4,6 @@ A value that only varies is *noise*, and the rule says whether it may be discard
 row, another key, or an answer of another shape. Then no run speaks for the next.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from itertools import chain

@@ -5,13 +5,11 @@ where its value came from. A value is *stable*, and keeps its text, if all passe
 and the last pass enclose all other runs, so this also holds for a date.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pghc.explore.checker.discard_rule import Discard, Discarded
 from pghc.explore.checker.present_time import NewTimes, one_tick_from
@@ -32,8 +30,6 @@ from pghc.explore.model.values import (
     text_in,
     with_symbols,
 )
-
-Item = TypeVar("Item", bound=Hashable)
 
 #: If fewer characters of a value vary, it is a choice among few, which two regions may well make alike.
 SHORTEST_RANDOM = 12
@@ -188,7 +184,9 @@ def _start_values(runs: Runs) -> set[Value]:
     return values
 
 
-def _by_stability(runs: Runs, items_of: Callable[[PlayedRun], set[Item]]) -> tuple[set[Item], set[Item]]:
+def _by_stability[Item: Hashable](
+    runs: Runs, items_of: Callable[[PlayedRun], set[Item]]
+) -> tuple[set[Item], set[Item]]:
     """The stable items and the varying ones. An item varies if only some passes of a serial order have it."""
     common, varying = set[Item](), set[Item]()
     for same_order in zip(*runs.passes, strict=True):
@@ -199,7 +197,7 @@ def _by_stability(runs: Runs, items_of: Callable[[PlayedRun], set[Item]]) -> tup
     return common - varying, varying
 
 
-def _in_several(sets: Iterable[set[Item]]) -> set[Item]:
+def _in_several[Item: Hashable](sets: Iterable[set[Item]]) -> set[Item]:
     """The items that occur in more than one of the sets."""
     counts = Counter(chain.from_iterable(sets))
     return {item for item, count in counts.items() if count > 1}

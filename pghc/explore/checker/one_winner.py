@@ -4,8 +4,6 @@ That is harmless if the application only skips a write that is not needed. It is
 a lock, or by a condition in the write, as in ``set version = 2 where version = 1``. Both clients believe that they won.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby

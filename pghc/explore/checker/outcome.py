@@ -5,8 +5,6 @@ check looks no further. So the runs are checked again without the spoiled column
 run that is not safe gets at least one anomaly. The exit code and the plan rely on that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple

@@ -8,8 +8,6 @@ serial order, in whichever order they arrive. There are two ways to know that:
 - `commuting` compares the group's serial runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain, combinations, permutations
 from typing import Literal, NamedTuple

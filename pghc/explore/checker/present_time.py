@@ -8,8 +8,6 @@ The search for start states compares only days, so that its steps do not depend 
 the times that move by less with `MovingTimes`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import chain

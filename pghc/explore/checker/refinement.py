@@ -1,7 +1,5 @@
 """Says which runs a group still needs. The search plays them and asks again, until it gets the group's `Check`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """Gives each replicated run its finding: do the regions converge, and could one database have shown all that?"""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -67,7 +65,7 @@ class Check:
         self.by_chance = {*self._choosers, *self._varying}
         self.by_chance |= {discard.transaction for discard in self.violations if discard.what is Discarded.CHOICE}
 
-        self.verdicts = list(map(self._verdict, trial.runs.replicated, masked.replicated, runs.replicated))
+        self.verdicts = list(map(self._verdict, trial.runs.replicated, masked.replicated, runs.replicated, strict=True))
 
     def finding(self, admits: Admits) -> Finding:
         """The worst finding among the runs that can occur under this kind of delivery."""

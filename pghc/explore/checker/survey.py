@@ -1,7 +1,5 @@
 """The outcomes, warnings and notes of all groups under one replication. No later stage changes them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace

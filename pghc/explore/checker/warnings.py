@@ -1,7 +1,5 @@
 """Finds the warnings and notes: work that no run has tested, state that real regions do not share, and caches."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence

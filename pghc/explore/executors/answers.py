@@ -3,8 +3,6 @@
 A value becomes many small pieces, so that a new token hides only itself. Joined, the pieces are readable text.
 """
 
-from __future__ import annotations
-
 import inspect
 import json
 import re
@@ -74,7 +72,7 @@ def of_command(exit_code: int, output: str, http_error: int | None = None) -> An
             continue
         try:
             document, end = _JSON.raw_decode(output, start.end())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             continue
         pieces.add_words(output[done : start.end()], ())
         pieces.add_json(document, ())

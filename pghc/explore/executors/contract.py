@@ -1,7 +1,5 @@
 """The promises of every executor. They give SQL, a function and an application the same verdict for the same work."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 from dataclasses import replace

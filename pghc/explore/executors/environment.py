@@ -1,7 +1,5 @@
 """The environment variables and the time zone of the user's code."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator, Mapping

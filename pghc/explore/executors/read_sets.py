@@ -4,8 +4,6 @@ All rows of a table count as read if it is large or has partitions or policies, 
 application leaves a transaction open. The same holds after a join, and for a condition that is not leakproof.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager

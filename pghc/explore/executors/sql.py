@@ -1,7 +1,5 @@
 """The executor for SQL and for a function of our connection. The transaction's locks tell what it has used."""
 
-from __future__ import annotations
-
 import contextvars
 import random
 import re

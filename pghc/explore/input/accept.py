@@ -4,8 +4,6 @@ A name is a kind and its subjects, as in ``undone: item.price, item.stock``. An 
 operations for which it holds: ``column: item.stock for buy, refund``.
 """
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Collection, Iterable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The settings of an exploration, from a TOML file or from Python's keyword arguments. It needs no server."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Collection, Iterable, Mapping

@@ -4,8 +4,6 @@ In SQL, a line ``-- name: NAME`` begins a transaction. A misspelt marker is refu
 two transactions, or make one part of the schema.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import re

@@ -1,7 +1,5 @@
 """All that the search has executed. The later stages need nothing else, so they can judge it again without a server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

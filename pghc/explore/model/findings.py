@@ -3,8 +3,6 @@
 A warning says what the runs could not test. It makes the result false unless the user accepts it, and a note does not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum, auto
 from typing import Literal, NamedTuple, get_args

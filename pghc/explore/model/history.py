@@ -1,7 +1,5 @@
 """What was seen while transactions ran: answers, effects, whole runs, and the tables that each has used."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
@@ -49,7 +47,9 @@ class Answer:
             yield from zip(part.fields, part.values, strict=True)
 
     def rewritten(self, rewrite: Rewrite) -> Answer:
-        parts = [part._replace(values=tuple(map(rewrite, part.fields, part.values))) for part in self.parts]
+        parts = [
+            part._replace(values=tuple(map(rewrite, part.fields, part.values, strict=True))) for part in self.parts
+        ]
         if len(parts) > 1:
             parts.sort(key=lambda part: (part.position, repr(part.values)))
         return Answer(self.form, tuple(parts))

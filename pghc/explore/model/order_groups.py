@@ -1,7 +1,5 @@
 """Groups of operations, each of which needs one order. No operation is in two groups."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 Groups = Sequence[set[str]]

@@ -9,8 +9,6 @@ These rules hold for all three, in the versions below. In Spock 6, a delete lose
 - Foreign keys are not checked. Rules, and triggers per statement or per column, do not fire.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Literal, NamedTuple
 

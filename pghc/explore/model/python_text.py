@@ -6,8 +6,6 @@ which includes one behind a decorator without `functools.wraps`. It also misses 
 that is filled in at run time, and some writes after a quoted value in an f-string.
 """
 
-from __future__ import annotations
-
 import dis
 import inspect
 import re

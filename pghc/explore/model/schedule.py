@@ -1,7 +1,5 @@
 """Every order in which three regions can see some transactions. Transactions and regions are numbers here."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from functools import cache

@@ -1,7 +1,5 @@
 """The user's database as the pure stages know it: its schema, its rows, their changes, and its states."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -119,7 +117,7 @@ class TableRow(NamedTuple):
         return zip(self.table.fields, self.values, strict=True)
 
     def rewritten(self, rewrite: Rewrite) -> TableRow:
-        return TableRow(self.table, tuple(map(rewrite, self.table.fields, self.values)))
+        return TableRow(self.table, tuple(map(rewrite, self.table.fields, self.values, strict=True)))
 
 
 class Update(NamedTuple):

@@ -4,8 +4,6 @@ So it can take the ``id`` of a joined table for that of a sequence. Of the uses 
 ``greatest(id, 5)``, an alias without AS, and ties between times.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """One of the user's transactions, in any of its three forms."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

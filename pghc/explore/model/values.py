@@ -3,8 +3,6 @@
 A value is text, as Postgres writes it. The checker puts symbols in place of the parts that it does not compare.
 """
 
-from __future__ import annotations
-
 import re
 import uuid
 from collections.abc import Callable

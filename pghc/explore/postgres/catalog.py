@@ -1,7 +1,5 @@
 """Reads what Postgres knows about the user's schema: its tables, its sequences and the SQL behind its names."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

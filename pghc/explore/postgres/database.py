@@ -1,7 +1,5 @@
 """One database of a run: it takes a start state, and tells which rows have changed since."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Sequence
 from itertools import chain

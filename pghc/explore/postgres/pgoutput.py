@@ -1,7 +1,5 @@
 """Reads what a database has committed, as Postgres' output plugin pgoutput sends it to a subscriber."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Mapping
 from typing import Literal, NamedTuple

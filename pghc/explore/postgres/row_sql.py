@@ -4,8 +4,6 @@ The user's triggers, rules and cascades have run there, so they must not run aga
 ``session_replication_role = replica``, which stops most of them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The databases of the scratch server: one with the user's schema and first rows, and copies of it."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets
@@ -106,9 +104,10 @@ class Scratch:
         options = ""
         for name, value in self.settings.items():
             options += " -c" + re.sub(r"([\s\\])", r"\\\1", f"{name}={value}")
-        login = {"user": OWNER, "password": self.password, "options": options, "client_encoding": "UTF8"}
+        address = self.server.conninfo(database)
+        address |= {"user": OWNER, "password": self.password, "options": options, "client_encoding": "UTF8"}
         with _without_session_variables():
-            return psycopg.connect(**self.server.conninfo(database) | login, autocommit=True, prepare_threshold=None)
+            return psycopg.connect(**address, autocommit=True, prepare_threshold=None)
 
 
 @contextmanager

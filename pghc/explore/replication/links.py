@@ -1,7 +1,5 @@
 """The links carry a transaction from its home to the other regions: ``logical`` or ``last_writer_wins``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 

@@ -1,7 +1,5 @@
 """Postgres' own logical replication between the regions. Each transaction waits at a gate of ``regions.sql``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

@@ -3,8 +3,6 @@
 Each transaction arrives exactly when its schedule says so.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager

@@ -1,7 +1,5 @@
 """Why a run goes wrong, and its cure. The runs have checked what order or `ignore` cures, but no change of design."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """A story's steps as a space-time figure. It is plain SVG in the colour of the text, so it suits any theme."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from html import escape
 

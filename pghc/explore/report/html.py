@@ -1,7 +1,5 @@
 """The report as HTML, for a notebook and as one page to pass on. It has no script, and loads nothing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime

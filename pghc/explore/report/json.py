@@ -1,7 +1,5 @@
 """The report as the object that ``--json`` prints."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 from typing import Any
 

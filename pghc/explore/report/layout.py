@@ -1,7 +1,5 @@
 """The parts of a report's text, so that a terminal can colour and wrap it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 

@@ -1,7 +1,5 @@
 """The output of ``--once``: each operation alone on the first rows. It claims no verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

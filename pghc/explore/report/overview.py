@@ -1,7 +1,5 @@
 """How a report begins: with its verdict, and a line per table if it is large, or a row per pair if it is small."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import chain, combinations

@@ -1,7 +1,5 @@
 """The plan in words: where each operation may run, what that assumes, and which doubts are open."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass, field
 

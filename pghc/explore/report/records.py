@@ -1,7 +1,5 @@
 """The cases and causes as a program gets them, with their stories and advice in words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

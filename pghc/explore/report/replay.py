@@ -1,7 +1,5 @@
 """Writes a story's steps as Python for the lab's three regions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The way to a finding: each run and each arrival, and then the results of a single database."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from html import escape
 from itertools import groupby

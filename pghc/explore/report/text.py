@@ -1,7 +1,5 @@
 """The report as text: the table, the causes, the warnings, the doubts and the plan."""
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Hashable, Iterator, Sequence

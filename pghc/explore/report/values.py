@@ -1,7 +1,5 @@
 """Rows, changes and answers as short, printable text."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
@@ -178,7 +176,7 @@ def contrast(states: Sequence[State], *, briefly: bool = False) -> list[str]:
                 )
             else:
                 missing[index].append(f"no {identify_row(identity, briefly)}")
-    return list(map(_join_with_but, present, missing) if briefly else map(_some, present))
+    return list(map(_join_with_but, present, missing, strict=True) if briefly else map(_some, present))
 
 
 def _join_with_but(present: Sequence[str], missing: Sequence[str]) -> str:

@@ -1,7 +1,5 @@
 """The texts of the warnings and the notes."""
 
-from __future__ import annotations
-
 from pghc.explore.model.findings import Caveat, Note, OperationWrites, Sign, WarningKind
 from pghc.explore.report import values
 from pghc.explore.wording import printable, quoted

@@ -5,8 +5,6 @@ remembers that "reprice" has set the price to 12. On the first rows, "buy" then 
 server. Real regions would each have a cache of their own, so no run says anything about them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pghc.explore.executors.application.workbench import Workbench

@@ -1,7 +1,5 @@
 """How a transaction behaves on one state, coarsely enough that counters and new ids are nothing new."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping

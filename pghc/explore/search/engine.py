@@ -1,7 +1,5 @@
 """Goes through all groups of transactions under one replication."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Plays the runs of one group of transactions, for as long as the checker asks for more."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace

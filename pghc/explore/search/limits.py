@@ -5,8 +5,6 @@ nothing has no limit, and nor has a look-up of its own new row. But the rows of 
 further repeats may bring other rows into its view, or if it was refused before it got to its limit.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial

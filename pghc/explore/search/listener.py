@@ -1,7 +1,5 @@
 """How an exploration tells its caller what it does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

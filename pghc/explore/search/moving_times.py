@@ -5,8 +5,6 @@ its distance from the present changes, as in ``now() + tries * interval '1 minut
 clock plus a fixed offset does neither.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable

@@ -1,7 +1,5 @@
 """Runs single transactions on one database for the search, each once per state, and learns which tables they use."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Sequence
@@ -89,7 +87,7 @@ class Sampler:
         try:
             with self._regions.watching([transaction], tables):
                 effect, _ = self._regions.step(state, transaction)
-        except (TooSlow, Crashed):
+        except TooSlow, Crashed:
             raise
         except BadInput:
             return None
@@ -140,7 +138,7 @@ class Sampler:
         """
         try:
             return self._regions.step(state, transaction)
-        except (TooSlow, Crashed):
+        except TooSlow, Crashed:
             raise
         except BadInput as error:
             self.refusals[transaction.name] = error.what

@@ -1,7 +1,5 @@
 """Gives each transaction a range of its own in a sequence, as each region would have one."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Mapping
@@ -54,7 +52,7 @@ class Numbering:
         for trial in trials:
             for run in trial.runs.serial:
                 drawing = {number: effect for number, effect in run.effects.items() if effect.draws}
-                work = {
+                work: set[Hashable] = {
                     (trial.names[number], effect.draws, *sorted(effect.writes))
                     for number, effect in run.effects.items()
                 }

@@ -5,8 +5,6 @@ one of them first behaves in a new way, the states before and after that step be
 walks then begin at both states. All bounds are in steps, so the result is the same on every machine.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence

@@ -7,8 +7,6 @@ A folder gets its name only when it is complete, and one process installs at a t
 Ctrl-C.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json

@@ -6,8 +6,6 @@ has downloaded, and all that it must download. It ends when its input ends.
 py-rattler checks each package against the SHA-256 in the channel's index, and runs none of a package's scripts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -3,8 +3,6 @@
 A program counts only if the servers' user can run it. For root that excludes everything below root's home.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -64,7 +62,7 @@ def output(command: Sequence[str | Path], uid: int | None = None) -> str:
     """What a short program prints. Empty if it does not start or does not end in time."""
     try:
         done = processes.run(command, ANSWER_SECONDS, environment() | {"LC_ALL": "C"}, cwd="/", uid=uid)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return done.stdout + done.stderr
 

@@ -3,8 +3,6 @@
 Arguments: a directory, then Maven coordinates. It prints the path of each jar, or the cause of its failure as an error.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

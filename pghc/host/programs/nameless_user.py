@@ -4,8 +4,6 @@ initdb asks the C library for the name of its user, and ends if there is none. T
 question from files of ours. Running servers do not ask.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Both are third parties' builds, so they are the last choice.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import tempfile

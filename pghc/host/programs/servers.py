@@ -7,8 +7,6 @@ cluster. With the argument ``postgres``, it fetches only that.
 Postgres refuses to run as root. Root therefore runs all servers as the user that owns nothing.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -4,8 +4,6 @@ They come from Maven Central, and their SHA-256 is known here. Where Maven Centr
 ZooKeeper or Debian's packages serve.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -152,7 +150,7 @@ def _from_debian(progress: Progress) -> tuple[Path, ...] | None:
             processes.run(download, 120, environment(*NETWORK), cwd=temporary).check_returncode()
             for package in Path(temporary).glob("*.deb"):
                 processes.run(["dpkg", "-x", package, home], 60, environment()).check_returncode()
-        except (OSError, subprocess.SubprocessError):
+        except OSError, subprocess.SubprocessError:
             return None
     return _debian_jars(directories.cache() / DEBIAN)
 

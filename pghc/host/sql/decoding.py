@@ -1,7 +1,5 @@
 """The text of a script, with what is particular to SQL: a declared encoding, and line ends that may be values."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Turns psql's last messages into an error with the script's line and a remedy for that cause."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -6,8 +6,6 @@
     load(psql, superuser_conninfo, script, role="app", server="the scratch server")
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

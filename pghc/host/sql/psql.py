@@ -1,7 +1,5 @@
 """A psql process that stays connected between inputs, and that nothing of the user's environment reaches."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -8,8 +8,6 @@ database's owner creates the roles and becomes a member of each. It is not a sup
 any statement that would give a role more power than the owner has. All objects still belong to the owner.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Finds and reads SQL scripts as tools write them: dumps, migrations and files for psql. It needs no server."""
 
-from __future__ import annotations
-
 import os
 import re
 import warnings

@@ -1,7 +1,5 @@
 """Splits a script where psql would split it: into statements, the rows of their COPY, and backslash commands."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Cuts any SQL text into tokens, by Postgres' lexical rules. It never raises: the text may be wrong or unfinished."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from enum import Enum

@@ -1,13 +1,10 @@
 """Asks the judge of the object about each model, and cuts each violation down to a minimal one."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
-from typing import TypeVar
 
 from pghc.lab.consistency import explanations
 from pghc.lab.consistency.lists_and_sets import GUARANTEES, Collection
@@ -15,8 +12,6 @@ from pghc.lab.consistency.operations import Kind, Operation, Value, checked, spa
 from pghc.lab.consistency.orders import MODELS, Model
 from pghc.lab.consistency.registers import Register, Undecided
 from pghc.lab.consistency.verdict import Contradiction, Promises
-
-T = TypeVar("T")
 
 #: Each needed suspect costs a search through all. `minimal` finds at least this many, and more among few suspects.
 LEAST_NEEDED, MOST_WORK = 16, 20_000
@@ -68,7 +63,7 @@ def _violates(judge: Collection | Register, model: Model, part: Iterable[int]) -
     return not judge.keeps(model, sorted(part))
 
 
-def minimal(suspects: Sequence[T], violates: Callable[[list[T]], bool]) -> list[T]:
+def minimal[T](suspects: Sequence[T], violates: Callable[[list[T]], bool]) -> list[T]:
     """Of suspects that violate something together, the earliest that do, such that each of them is needed.
 
     The shortest beginning that violates it ends with a needed one, and so on. If the judge gives up, or very many are

@@ -1,7 +1,5 @@
 """Puts a minimal violation into words, and names the well-known ones."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 
 from pghc.lab.consistency.lists_and_sets import Guarantee, Lapse

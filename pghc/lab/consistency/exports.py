@@ -1,6 +1,6 @@
 """A judged history as a pandas table, and as a networkx graph of its dependencies, with Adya's names for the edges."""
 
-from __future__ import annotations
+from __future__ import annotations  # networkx's graphs are generic only in its stubs
 
 import math
 from collections import defaultdict

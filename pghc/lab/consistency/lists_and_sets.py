@@ -4,8 +4,6 @@ A read returns the whole object, and each value is written once. So if one order
 the shorter ones, and its length gives its place in that order. Sets of values are the bits of an integer.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import defaultdict

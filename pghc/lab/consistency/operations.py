@@ -1,7 +1,5 @@
 """The record of one read or write, and which histories of them can be judged."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Iterable, Sequence

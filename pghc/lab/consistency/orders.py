@@ -3,8 +3,6 @@
 ``part`` is always some of these indexes, in ascending order. Edges that follow from others are left out.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

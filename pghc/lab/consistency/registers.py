@@ -4,8 +4,6 @@ A read whose value was written once names its write. In one order, a write and i
 to sort these groups (Gibbons and Korach). A read whose value was written several times needs a bounded search.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -82,7 +80,8 @@ class Register:
 
     def _sorted(self, model: Model, source: Mapping[int, int]) -> list[int] | None:
         """An order that the model allows, in which each write is directly followed by its reads."""
-        follows = {write: {INITIAL} for write in source.values()} | {INITIAL: set()}
+        follows = {write: {INITIAL} for write in source.values()}
+        follows[INITIAL] = set()
         for earlier, later in within_processes(model, self.operations, list(source)):
             if source[earlier] != source[later] or later == source[later]:  # a read before its own write is a loop
                 follows[source[later]].add(source[earlier])

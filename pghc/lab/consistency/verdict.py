@@ -1,7 +1,5 @@
 """The checker's result: which promises a history kept, and the contradictions to the others, also as text."""
 
-from __future__ import annotations
-
 import html
 from collections import Counter
 from collections.abc import Mapping

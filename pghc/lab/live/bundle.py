@@ -4,8 +4,6 @@ The modules share one scope in the script. So they use only named imports, witho
 differ.
 """
 
-from __future__ import annotations
-
 import re
 from importlib.resources import files
 

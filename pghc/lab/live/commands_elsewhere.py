@@ -1,7 +1,5 @@
 """Commands for another terminal, which has neither this program's environment nor its directory."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """The actions of the buttons, and the commands and Python code that do the same."""
 
-from __future__ import annotations
-
 import threading
 import tomllib
 from collections.abc import Callable, Mapping

@@ -6,8 +6,6 @@ Code uses the names of the fields. Streams and recordings use their short keys, 
 the time in milliseconds since 1970, by the clock of the event's source.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from bisect import bisect_left

@@ -4,8 +4,6 @@ A hash covers every entry before it. If all regions hold the same entry and thei
 the same chain. So it is enough to compare some entries, as long as they are the same ones in each region.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pghc.app.histories.hashchain import fork

@@ -6,8 +6,6 @@ Times come from the servers where possible. The request id holds the client's ti
 a row was committed and when it arrived, and ZooKeeper when a log entry was created.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 import time

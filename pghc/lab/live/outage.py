@@ -1,7 +1,5 @@
 """The faults that the page has seen, and whether a run can begin despite them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 

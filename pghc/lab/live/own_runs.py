@@ -1,7 +1,5 @@
 """The runs that the page starts. Each ends promptly during any fault, and gets its verdict once that is possible."""
 
-from __future__ import annotations
-
 import threading
 import time
 from contextlib import suppress

@@ -4,8 +4,6 @@ Everything but the static files needs the token in the address that `pghc watch`
 which browsers never send. The page sends it as a bearer token, which pages of other origins cannot do.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import socket

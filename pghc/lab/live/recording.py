@@ -1,7 +1,5 @@
 """A history as one HTML file that plays in a browser, without a server and without other files."""
 
-from __future__ import annotations
-
 import gzip
 from base64 import b64encode
 from pathlib import Path

@@ -4,8 +4,6 @@ The events are in the field ``live`` of the last line, which `pghc check` ignore
 too. It says when clients sent and received something, and which entries each region had at the end.
 """
 
-from __future__ import annotations
-
 import tempfile
 import time
 from collections.abc import Iterable, Iterator

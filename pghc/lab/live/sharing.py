@@ -1,7 +1,5 @@
 """One observer per cluster for all widgets of a program, because a notebook's cell may be run any number of times."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, field
 from functools import partial

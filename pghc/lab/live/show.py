@@ -1,7 +1,5 @@
 """The source of a view: a running cluster or a file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path

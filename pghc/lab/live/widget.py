@@ -1,7 +1,5 @@
 """The live view as a widget. It needs no port, so it also works in a hosted notebook."""
 
-from __future__ import annotations
-
 import threading
 import time
 import warnings

@@ -1,7 +1,5 @@
 """A notebook's client of an API node."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

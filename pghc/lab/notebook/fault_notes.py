@@ -1,11 +1,11 @@
 """What a notebook says about faults: that another notebook has healed one, and on Kubernetes, which pods they hit."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
+
+lazy from IPython.display import Pretty, display
 
 from pghc.cluster.databases.lifecycle import subscription
 from pghc.cluster.faults.injection import Faults
@@ -180,8 +180,6 @@ def _pod_arguments(server: Node) -> str:
 
 def _show(what: str, command: str) -> None:
     """Display a note and its kubectl command, at most once per cell."""
-    from IPython.display import Pretty, display  # only a notebook has it
-
     cell = current_shell().execution_count
     if cell != _notes.cell:
         _notes.cell, _notes.shown = cell, set()

@@ -1,7 +1,5 @@
 """Says why a package cannot be imported, and what to do: install an extra, or rename a file that hides the package."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 import sysconfig

@@ -1,20 +1,17 @@
 """A line of progress in a notebook, which each step overwrites. Elsewhere, it shows nothing."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING
 from uuid import uuid4
 
-from pghc.lab.notebook.shell import current_shell
+lazy from IPython.display import Pretty, display
 
-if TYPE_CHECKING:  # a cell shows its line while it still imports the lab
-    from pghc.host import Progress
+from pghc.lab.notebook.shell import current_shell
+lazy from pghc.host import Progress
 
 TICK_SECONDS = 1.0
 #: Shorter work needs no line of progress.
@@ -46,8 +43,6 @@ def line(text: str) -> Iterator[Progress]:
     if current_shell() is None:
         yield lambda _: None
         return
-    from IPython.display import Pretty, display
-
     handle = display(Pretty(text), display_id=True)
     shown = text
 

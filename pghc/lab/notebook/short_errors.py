@@ -3,8 +3,6 @@
 If the reader's unclosed connections have filled a Postgres server, the error gets advice.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import re

@@ -3,9 +3,6 @@
 It notices pdb and JupyterLab's debugger, so that a person at a prompt is not taken for code that never ends.
 """
 
-from __future__ import annotations
-
-import gc
 import pdb
 import sys
 import threading
@@ -17,13 +14,11 @@ from contextlib import closing, contextmanager
 from itertools import chain
 from threading import Event
 from types import CodeType
-from typing import Any, TypeVar
+from typing import Any
 
 from pghc.errors import BadInput
 from pghc.host.concurrency import Worker
 from pghc.lab.notebook.shell import current_shell
-
-T = TypeVar("T")
 
 THREAD_NAME = "reader's code"
 _TICK_SECONDS = 0.1
@@ -33,7 +28,7 @@ class Stuck(BadInput):
     """A reader's function has not returned in time."""
 
 
-def in_thread(work: Callable[[], T]) -> Future[T]:
+def in_thread[T](work: Callable[[], T]) -> Future[T]:
     """Begin ``work`` in a thread. Unlike the thread of an executor, it does not keep the kernel from ending."""
     with closing(Worker(THREAD_NAME)) as worker:
         return worker.submit(work)
@@ -49,7 +44,7 @@ def is_set_within(event: Event, seconds: float) -> bool:
     return any(event.wait(tick) for tick in _ticks(seconds))
 
 
-def in_threads(work: Mapping[str, Callable[[], T]], seconds: float) -> dict[str, T]:
+def in_threads[T](work: Mapping[str, Callable[[], T]], seconds: float) -> dict[str, T]:
     """By region, the results of functions that run at the same time. Raises their first error, or `Stuck`."""
     running = {region: in_thread(each) for region, each in work.items()}
     for tick in _ticks(seconds):
@@ -144,22 +139,10 @@ def _kernel() -> Any:
 
 # The stacks of other threads
 
-_one_look = threading.Lock()
-
 
 def code_by_thread() -> dict[int, list[CodeType]]:
-    """The functions on each thread's stack.
-
-    Python 3.11 can crash if a garbage collection lets a thread leave a function while we ask for its frame.
-    """
-    stacks = {}
-    with _one_look:
-        was_enabled = gc.isenabled()
-        gc.disable()
-        try:
-            for ident, innermost in sys._current_frames().items():
-                stacks[ident] = [frame.f_code for frame, _ in traceback.walk_stack(innermost)]
-        finally:
-            if was_enabled:
-                gc.enable()
-    return stacks
+    """The functions on each thread's stack."""
+    return {
+        ident: [frame.f_code for frame, _ in traceback.walk_stack(innermost)]
+        for ident, innermost in sys._current_frames().items()
+    }

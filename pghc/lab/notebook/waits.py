@@ -3,8 +3,6 @@
 The lab names its own waits with `waiting_for`. Of any other wait, the line shows the reader's statement.
 """
 
-from __future__ import annotations
-
 import linecache
 import sys
 import threading

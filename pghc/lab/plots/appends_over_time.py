@@ -1,7 +1,5 @@
 """The appends of runs over time, by region, below the faults that they met."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

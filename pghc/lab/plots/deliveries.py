@@ -4,8 +4,6 @@ Events are drawn in their measured order. A long wait is wider than a short one,
 because deliveries may be only a millisecond apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, pairwise

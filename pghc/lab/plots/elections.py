@@ -1,7 +1,5 @@
 """Figures of an election: the numbers that ZooKeeper gave out, the time of the fault, and the strip of leaders."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

@@ -1,6 +1,6 @@
 """A chain as a figure: one line of entries, or a tree where writers forked."""
 
-from __future__ import annotations
+from __future__ import annotations  # networkx's graphs are generic only in its stubs
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

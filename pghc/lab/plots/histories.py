@@ -1,7 +1,5 @@
 """Histories of a register: a bar per call, and a dot at a moment at which the call can have taken effect."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from matplotlib.axes import Axes

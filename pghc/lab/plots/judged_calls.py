@@ -1,7 +1,5 @@
 """Judged histories: a bar per call, and the reads that break a promise in red."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

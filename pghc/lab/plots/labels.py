@@ -3,8 +3,6 @@
 Sizes and distances are in points, for matplotlib's default font size. They grow with the setting ``font.size``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from functools import cache

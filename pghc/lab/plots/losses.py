@@ -1,7 +1,5 @@
 """A lost primary: where its last entries were at each moment."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from matplotlib.axes import Axes

@@ -1,7 +1,5 @@
 """Figures over time: replica lag and the newest entry of each server. Also how often each number was given."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The lab's servers: a box per region, and the links between the regions with their delays."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import combinations
 from textwrap import fill

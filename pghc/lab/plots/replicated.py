@@ -1,7 +1,5 @@
 """The messages that each region has delivered during a fault: how many over time, and in which order."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.axes import Axes

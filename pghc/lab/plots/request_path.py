@@ -1,7 +1,5 @@
 """The way of a purchase through the servers of one region, and the way of a later read."""
 
-from __future__ import annotations
-
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgba
 

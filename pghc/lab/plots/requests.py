@@ -1,7 +1,5 @@
 """Space-time diagrams of a protocol's requests and replies, which the protocol's own code reports while it runs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

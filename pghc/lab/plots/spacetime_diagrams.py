@@ -3,8 +3,6 @@
 `pghc.lab.plots.spacetime_layout` places the marks, and this module draws them.
 """
 
-from __future__ import annotations
-
 from bisect import bisect
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The layout of a space-time diagram: the position and label of each mark, and the diagram's text. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum, auto

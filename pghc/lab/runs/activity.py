@@ -1,7 +1,5 @@
 """What the clients of a region are doing right now, for the live page."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """The chain before and after a run: begins it, waits until all regions agree, and records it for the checker."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -175,7 +173,7 @@ def catch_up(views: Sequence[View], limit: float = 30.0, still: float = 1.0, *, 
                 before = now
                 since = time.monotonic()
                 was = reached
-                reached = tuple(map(_farther, reached, now))
+                reached = tuple(map(_farther, reached, now, strict=True))
                 if was != reached and max(was) == max(reached):
                     deadline = since + limit  # no new appends, and a region is catching up: give it time
                 for region in regions:

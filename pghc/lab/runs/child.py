@@ -4,8 +4,6 @@ It gets its `Job` and then orders. Its reports are dictionaries with some of the
 "activity", "result", "error" and "remedy".
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

@@ -1,7 +1,5 @@
 """The faults that a process of clients inflicts on itself: it dies, pauses, or loses ZooKeeper's replies."""
 
-from __future__ import annotations
-
 import ctypes
 import threading
 import time

@@ -3,8 +3,6 @@
 After an indefinite error, a client retries with the same request id if the writer makes this safe.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 import time

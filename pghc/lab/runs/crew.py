@@ -1,7 +1,5 @@
 """The clients of a run as the run and its faults see them: their time, their results, and what faults can do."""
 
-from __future__ import annotations
-
 import threading
 import time
 from abc import ABC, abstractmethod

@@ -1,14 +1,11 @@
 """Injects faults in the background and logs them, for a run, a race, or a block of the user's own code."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from numbers import Integral, Real
-from typing import TypeVar
 
 from pghc.cluster.faults.injection import Faults, wait_until_recovered
 from pghc.cluster.interface import Backend
@@ -16,8 +13,6 @@ from pghc.errors import BadInput, ClusterError
 from pghc.lab.runs.crew import Stopwatch
 from pghc.lab.runs.fault_log import FaultLog, LedgerReader
 from pghc.lab.runs.nemesis import CLIENT_KINDS, LOSE, PROMOTE, Event, Nemesis, schedule
-
-AnyClients = TypeVar("AnyClients", bound=Stopwatch)
 
 #: The default length of an experiment with random faults. A shorter one than the least may have no fault.
 NEMESIS_SECONDS, LEAST_SECONDS, MOST_SECONDS = 15.0, 5.0, 86_400.0
@@ -50,7 +45,7 @@ def server_and_link_faults(backend: Backend, seed: int, seconds: float) -> list[
 
 
 @contextmanager
-def disturbing(
+def disturbing[AnyClients: Stopwatch](
     backend: Backend,
     clients: AnyClients,
     seconds: float,

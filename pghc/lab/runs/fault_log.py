@@ -1,7 +1,5 @@
 """Logs the faults of a cluster and its clients with their times, including those of any program that uses `Faults`."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

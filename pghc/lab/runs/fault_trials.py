@@ -1,7 +1,5 @@
 """A trial: a run with the faults of a seed, and diagnostics if its verdict is not valid."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Measures the round trips between regions, and how long a number from ZooKeeper takes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from uuid import uuid4

@@ -4,8 +4,6 @@ The same seed gives the same schedule, for every writer. It does not repeat the 
 result may differ.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import threading

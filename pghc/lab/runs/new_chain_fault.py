@@ -1,7 +1,5 @@
 """Starts a new chain during a run, as a fault, and keeps the part of the history that can still be judged."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Takes a user's writer to the processes of its clients: a class with its code, and a name as a file to import."""
 
-from __future__ import annotations
-
 import dis
 import inspect
 import linecache

@@ -1,7 +1,5 @@
 """The clients of a run in child processes, one for each region and writer. They end with their parent."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """Progress: whether each region made appends after the last fault. `Shift` gives it the chance, and `judge` decides."""
 
-from __future__ import annotations
-
 import html
 import math
 import threading

@@ -1,7 +1,5 @@
 """The result of a run, and where its history is kept."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

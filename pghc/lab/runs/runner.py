@@ -1,7 +1,5 @@
 """A run: clients in every region append, a history records it, and the checker judges it."""
 
-from __future__ import annotations
-
 import inspect
 import os
 import random

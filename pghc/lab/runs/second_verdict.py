@@ -1,7 +1,5 @@
 """A second verdict on a run that ended during a fault: its clients' history, with the chains as they are now."""
 
-from __future__ import annotations
-
 import tempfile
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The clients of a run as threads of this program, for the writers that a user's function returns."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Callable, Sequence

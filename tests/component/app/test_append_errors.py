@@ -2,8 +2,6 @@
 call to a server. The servers are stand-ins that keep a log, a lock and a table, and fail as the adapters say they may.
 """
 
-from __future__ import annotations
-
 import gc
 import socket
 import sys

@@ -1,7 +1,5 @@
 """A signal ends a command's work even if it comes where exceptions are ignored."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

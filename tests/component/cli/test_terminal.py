@@ -1,7 +1,5 @@
 """What is printed says what people must know, and nothing that a pipe cannot carry."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Installing from a conda channel, by the real py-rattler. The channel is on loopback and has one small package."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

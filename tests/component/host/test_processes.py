@@ -1,7 +1,5 @@
 """Child processes: of the embedded backend, and of a run."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import signal

@@ -1,7 +1,5 @@
 """Where Postgres and Java come from: this machine, then conda-forge, then the optional packages from PyPI."""
 
-from __future__ import annotations
-
 import json
 import os
 import pwd

@@ -1,7 +1,5 @@
 """What a user's surroundings may decide."""
 
-from __future__ import annotations
-
 import os
 import stat
 import subprocess

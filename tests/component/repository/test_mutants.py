@@ -1,7 +1,5 @@
 """An author tries the check of their own lesson with `scripts/mutants.py`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """What is one transaction of a database, and what is one decision of the log: each test fails without it."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

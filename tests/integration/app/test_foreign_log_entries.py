@@ -1,7 +1,5 @@
 """What else may stand in the log's folder and in the log, and what a chain that ends leaves behind, on real servers."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

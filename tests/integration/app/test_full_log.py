@@ -1,7 +1,5 @@
 """More is put into the log than it can hold while a region does not take it out."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from uuid import uuid4
 

@@ -1,7 +1,5 @@
 """What the causal and the broadcast writer guarantee, each on real servers."""
 
-from __future__ import annotations
-
 import struct
 import threading
 import time

@@ -1,7 +1,5 @@
 """One chain, one run at a time: who comes second is told whose it is."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

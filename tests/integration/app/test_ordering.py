@@ -1,7 +1,5 @@
 """Where the ordering core was broken once, it holds: each test is a kind of case, on real servers."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What becomes of appends when servers of the consensus service are lost, and when the holder of a lock dies."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Servers that restart, stand far apart, or are of another version."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What the triggers do with replicated rows. The tests play the subscriber, in a database that is not replicated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from uuid import UUID

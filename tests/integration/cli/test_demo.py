@@ -1,7 +1,5 @@
 """The story in a terminal, told on a cluster of its own, which is gone afterwards however the story ends."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

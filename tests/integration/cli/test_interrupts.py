@@ -3,8 +3,6 @@
 With ``PGHC_MOMENTS=20`` each command is interrupted at so many random moments, of the seed ``PGHC_SEED``.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

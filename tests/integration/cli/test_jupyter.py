@@ -1,7 +1,5 @@
 """`pghc lab` works whatever the user has configured for another Jupyter."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

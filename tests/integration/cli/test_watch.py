@@ -1,7 +1,5 @@
 """`pghc watch` as people type it; what it says, whom it lets in, how it ends. The page in a browser: tests/browser."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Chains begun, and servers replaced, by halves or one amid the other: `up` brings them to their end."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Servers and regions that are lost for good: what goes on, and that no acknowledged append is lost."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 import time

@@ -1,7 +1,5 @@
 """A cluster comes up, is written to and ends amid whatever a user's shell and directories are like."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

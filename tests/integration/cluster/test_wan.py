@@ -1,7 +1,5 @@
 """The WAN's promises, on real sockets and without any database."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """A student changes the lab's database as the superuser. A lesson's first cell repairs it, or names the obstacle."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg

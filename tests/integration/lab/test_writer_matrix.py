@@ -1,7 +1,5 @@
 """The filled matrix of the lessons says what runs of the writers show."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A teacher's way: nbgrader's own tool makes an assignment of a lesson, collects what came and grades it."""
 
-from __future__ import annotations
-
 import csv
 import os
 import re

@@ -1,7 +1,5 @@
 """Users may have any version of a dependency that pyproject.toml allows."""
 
-from __future__ import annotations
-
 import subprocess
 from tempfile import TemporaryDirectory
 

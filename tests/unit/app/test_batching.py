@@ -1,7 +1,5 @@
 """Which appends go together: decided by what waits, and by nothing that a clock says."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from types import SimpleNamespace

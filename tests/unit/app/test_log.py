@@ -1,7 +1,5 @@
 """The log and what regions make of it, without any server."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Sequence

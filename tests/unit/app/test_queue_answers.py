@@ -1,7 +1,5 @@
 """Whoever asks is told once, and the truth, however answers, errors, timeouts and cancellations interleave."""
 
-from __future__ import annotations
-
 from concurrent.futures import TimeoutError as FutureTimeout
 from types import SimpleNamespace
 from typing import Any, cast

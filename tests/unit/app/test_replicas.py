@@ -1,7 +1,5 @@
 """What a region may report as safe: what its primary and one replica have on their disks."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """What a sequencer knows of the log's segments, without any server."""
 
-from __future__ import annotations
-
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor

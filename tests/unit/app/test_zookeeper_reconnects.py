@@ -1,7 +1,5 @@
 """A client of ZooKeeper keeps its timeouts during a long outage."""
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 

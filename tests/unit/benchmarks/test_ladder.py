@@ -1,7 +1,5 @@
 """What the bench shows of what it measured."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from io import StringIO
 from itertools import permutations

@@ -2,6 +2,7 @@
 
 import inspect
 import re
+from annotationlib import Format, get_annotations
 
 from benchmarks import notebook
 from benchmarks.notebook import CASES, Case, Timing
@@ -18,7 +19,7 @@ def returning(pattern, owner, prefix):
     for name, member in inspect.getmembers(owner):
         function = member.fget if isinstance(member, property) else member
         is_public = inspect.isfunction(function) and not name.startswith("_")
-        if is_public and re.search(pattern, str(function.__annotations__.get("return"))):
+        if is_public and re.search(pattern, get_annotations(function, format=Format.STRING).get("return", "")):
             yield f"{prefix}.{name}"
 
 

@@ -1,7 +1,5 @@
 """A command writes only the files that it is asked to, whatever kind of file or terminal they are."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

@@ -1,7 +1,5 @@
 """What the WAN changes in ZooKeeper's election hand-shake, and that it changes nothing else."""
 
-from __future__ import annotations
-
 import struct
 from itertools import pairwise
 

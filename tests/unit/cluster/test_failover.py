@@ -1,7 +1,5 @@
 """Who follows a primary when ZooKeeper's reply is lost, and who is primary when ZooKeeper stays away."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from typing import Any
 from unittest.mock import Mock

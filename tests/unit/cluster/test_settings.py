@@ -1,7 +1,5 @@
 """What servers are told, as text."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The hash chain, against its definition and against `md5sum`."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 

@@ -1,7 +1,5 @@
 """Fetching ZooKeeper's jars."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from errno import EACCES

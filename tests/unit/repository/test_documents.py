@@ -1,7 +1,5 @@
 """What the manual says is so: its links, commands, variables, messages and files."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

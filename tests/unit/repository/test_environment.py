@@ -1,7 +1,5 @@
 """The files that say what to install agree with each other."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

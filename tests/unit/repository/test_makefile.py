@@ -1,7 +1,5 @@
 """The Makefile's variables are text, and `make clean` deletes only what PGHC has made."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The mutants with which authors try a check."""
 
-from __future__ import annotations
-
 import pytest
 from lessons.mutations import mutants_of
 from mutants import SCRIPTS, Exercise, Judge, Outcome, chosen_exercises, reasons_in, report, try_mutants

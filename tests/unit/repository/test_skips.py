@@ -1,7 +1,5 @@
 """What cannot be tested on a machine says so, and does not fail."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What a newcomer reads when Python is missing or too old."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

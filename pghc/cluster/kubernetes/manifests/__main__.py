@@ -1,12 +1,10 @@
 """Prints or writes what ``cluster/up.sh`` and ``cluster/roll.sh`` need of a topology."""
 
-from __future__ import annotations
-
 import json
 import random
 import re
 import sys
-from argparse import ArgumentParser, FileType, Namespace
+from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 from pathlib import Path
 from typing import get_args
@@ -51,9 +49,8 @@ def _parser() -> ArgumentParser:
     )
     command.add_argument(
         "--existing",
-        type=FileType(),
-        metavar="FILE",
-        help="outputs of `kubectl get secrets,configmaps,services -o json`: leave out what exists there",
+        action="store_true",
+        help="leave out what exists. Standard input has outputs of `kubectl get secrets,configmaps,services -o json`",
     )
     command.add_argument("--new", action="store_true", help="no server exists yet")
     command.add_argument("--prefix", default="", help="of the namespaces, as given to `write`")
@@ -119,7 +116,7 @@ def _run(given: Namespace) -> Iterator[str]:
 
 def _missing_object_lines(topology: Topology, given: Namespace) -> Iterator[str]:
     """One line per namespace that lacks objects of `once`, with its name and a list of these objects."""
-    there = _items(given.existing.read()) if given.existing else []
+    there = _items(sys.stdin.read()) if given.existing else []
     there = [each for each in there if each["metadata"]["namespace"].startswith(given.prefix)]
     for each in there:
         each["metadata"]["namespace"] = each["metadata"]["namespace"].removeprefix(given.prefix)

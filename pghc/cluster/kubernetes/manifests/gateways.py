@@ -7,8 +7,6 @@ server. Both gateways have to show a certificate that the other's Secret `CERTIF
     us-east-replica-1 ──▶ gateway of us-east ═══ TLS ═══▶ gateway of eu-west ──▶ eu-west-primary
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from pghc.cluster.settings import SERVICES

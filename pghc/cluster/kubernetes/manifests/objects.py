@@ -8,8 +8,6 @@ The Service `writable` of a region always leads to its current primary, and the 
 primary's name. Both are created once, like passwords. A promotion changes them, and no manifest is applied to them.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

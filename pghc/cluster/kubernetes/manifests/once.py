@@ -1,7 +1,5 @@
 """What a deployment creates once and no manifest changes later: passwords, a certificate, each first primary."""
 
-from __future__ import annotations
-
 import subprocess
 from base64 import b64decode
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The directory into which manifests are rendered. The user names it, so only rendered files are deleted there."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

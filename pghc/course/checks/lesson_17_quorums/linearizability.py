@@ -1,7 +1,5 @@
 """The first check of lesson 17: the reader's checker of linearizability, on generated histories."""
 
-from __future__ import annotations
-
 import inspect
 import math
 import sys
@@ -15,6 +13,7 @@ from pghc.course.checking.checker import Wrong, checker
 from pghc.course.checking.inputs import smallest_first
 from pghc.errors import raised
 from pghc.lab.linearizability import Call, explanation, linearization
+lazy from pghc.lab.plots.histories import histories
 
 Checker = Callable[[list[Call]], object]
 
@@ -72,8 +71,6 @@ def _compare(answer: Checker, history: list[Call], call_class: Callable[..., Cal
 
 def _wrong(text: str, history: list[Call]) -> Wrong:
     """A failure that shows the history as a figure, and as code that the reader can paste into a cell."""
-    from pghc.lab.plots.histories import histories  # matplotlib takes long to import
-
     if not history:
         return Wrong(f"{text}\nhistory = []")
     lines = [text, "history = ["]

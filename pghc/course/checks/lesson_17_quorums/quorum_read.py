@@ -4,8 +4,6 @@ A schedule is a list of steps, and says which servers each message reaches. A re
 a quorum, so writes and other reads overlap it without any thread.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from bdb import BdbQuit
@@ -25,6 +23,7 @@ from pghc.course.checking.steps import CaseStep, counterexample
 from pghc.errors import raised
 from pghc.lab.lab import Lab
 from pghc.lab.linearizability import Call, explanation, linearization
+lazy from pghc.lab.plots.histories import histories
 
 REGIONS = ("us-east", "eu-west", "ap-south")
 SCHEDULES = 10_000
@@ -74,8 +73,6 @@ def _shrink_failure(servers: _RegisterCopies, read: Read, schedule: list[_Regist
 
 def _wrong(failure: str, run: _RegisterRun) -> Wrong:
     """The error for a failed run, with its steps, and with a figure if its history is wrong."""
-    from pghc.lab.plots.histories import histories  # matplotlib takes long to import
-
     wrong = counterexample(failure, "each read returns, and the history is linearizable", map(CaseStep, run.sentences))
     wrong.picture = histories({"The calls of this run": run.history}) if run.history_is_wrong else None
     wrong.__cause__ = run.exception  # for %debug
@@ -242,7 +239,7 @@ class _RegisterRun:
         start = next(self._clock)
         try:
             value = self._read_function(quorum)
-        except (NotImplementedError, BdbQuit):
+        except NotImplementedError, BdbQuit:
             raise
         except Exception as error:
             raise WrongRead(f"{read.client}'s read raised {raised(error)}.") from error

@@ -4,8 +4,6 @@ Its parent sends a `ServerJob`, and then orders: ("message", sender, text), ("al
 ("message", receiver, text), ("role", time, role, term), ("report", state) and ("error", text). It opens no port.
 """
 
-from __future__ import annotations
-
 import json
 import pickle
 import shutil

@@ -3,8 +3,6 @@
 Unlike the lab's TCP connections, which hold their bytes until a cut has healed, it loses a message on a cut link.
 """
 
-from __future__ import annotations
-
 import json
 import sched
 import threading

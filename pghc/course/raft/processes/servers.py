@@ -1,7 +1,5 @@
 """The lesson's server in three processes, one per region, with its clients and the faults of the lesson."""
 
-from __future__ import annotations
-
 import json
 import pickle
 import tempfile
@@ -15,8 +13,10 @@ from itertools import count
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 from uuid import uuid4
+
+lazy import cloudpickle
 
 from pghc.cluster.faults.actions import require_ability
 from pghc.cluster.faults.injection import Faults
@@ -33,10 +33,9 @@ from pghc.host.channel import started
 from pghc.host.concurrency import polls
 from pghc.lab.database import Database
 from pghc.lab.notebook.time_limits import in_thread
-
-if TYPE_CHECKING:
-    from pghc.lab.lab import Lab
-    from pghc.lab.plots import Plot
+lazy from pghc.course.raft.figures import draw_logs, draw_roles
+lazy from pghc.lab.lab import Lab
+lazy from pghc.lab.plots import Plot
 
 #: For an election, and for the servers to agree.
 PATIENCE_SECONDS = 45.0
@@ -81,8 +80,6 @@ def pack(value: object, modules: Collection[ModuleType] = ()) -> bytes:
 
     So are those of ``modules``, whose files may change before a server restarts.
     """
-    import cloudpickle  # only the extra "lab" has it
-
     try:
         with ExitStack() as stack:
             for module in modules:
@@ -194,16 +191,12 @@ class RaftServers:
 
     def figure(self) -> Plot:
         """The logs at each `note`."""
-        from pghc.course.raft.figures import draw_logs
-
         if not self._moments:
             raise BadInput("there is nothing to draw", "Call note() while the servers run.")
         return draw_logs(self._moments, self._heading)
 
     def roles(self) -> Plot:
         """A space-time diagram of each server's role since the block began, with the messages of the elections."""
-        from pghc.course.raft.figures import draw_roles
-
         self._reports()  # each process has then reported its roles so far
         changes, deliveries = list(self._roles), self._network.deliveries()
         return draw_roles(self.regions, changes, deliveries, self._began, time.monotonic())

@@ -1,7 +1,5 @@
 """Single appends to the chain, each by a writer with a name, and their history for the checker."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ A rule that never votes, accepts or commits loses nothing, so the search cannot 
 mistake that needs a longer log than it has, a no-op entry, or one request in two terms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 from itertools import combinations_with_replacement, product

@@ -3,8 +3,6 @@
 The reader's logs are lists of dictionaries. Here they are tuples, so that states and results can be remembered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache

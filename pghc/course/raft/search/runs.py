@@ -8,8 +8,6 @@ Any two quorums share a server, so each election is for the next higher term. A 
 of the highest term does not have it at its position: that leader will fill the position with another entry.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass

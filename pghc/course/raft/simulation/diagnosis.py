@@ -4,8 +4,6 @@ The first call that does what Raft forbids is often long before a promise breaks
 decides a verdict, so it may demand more than safety needs.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from collections.abc import Mapping, Sequence
 from functools import partial

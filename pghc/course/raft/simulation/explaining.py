@@ -1,7 +1,5 @@
 """Turns a failed run into a red result: shrinks it, ends it at its first damage, and draws it."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -17,6 +15,7 @@ from pghc.course.raft.simulation.random_runs import is_untidy
 from pghc.course.raft.simulation.steps import SimulationStep
 from pghc.course.raft.simulation.story import SimulationStory
 from pghc.course.raft.state import NAME_ENDING, Layout
+lazy from pghc.course.raft.figures import COMPACT, draw_logs
 
 #: Shrinking plays a run hundreds of times. If its servers never rest, these calls of a step are enough to see that.
 _CALLS_WHILE_SHRINKING = 1000
@@ -25,8 +24,6 @@ _INTERFACE = "A server takes name, others, network, disk and clock, and has role
 
 def explain(simulation: Simulation, steps: list[SimulationStep], broken: Broken, *, has_seed: bool = True) -> Wrong:
     """The failure, with the figure and the trace of its shrunk run. ``has_seed``: a seed has made the steps."""
-    from pghc.course.raft.figures import COMPACT, draw_logs
-
     new_case("a run has failed, and is being shrunk")
     if str(simulation.play(steps)) != str(broken):
         return _not_repeatable(simulation, steps, broken)

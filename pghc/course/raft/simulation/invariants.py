@@ -3,8 +3,6 @@
 Leader Completeness is not among them, because it is an exercise of lesson 16.
 """
 
-from __future__ import annotations
-
 from pghc.course.raft.simulation.judge import Broken, RunRule
 from pghc.course.raft.state import IN_SNAPSHOT, Layout, Log, RaftEntry, ServerState, show_log
 

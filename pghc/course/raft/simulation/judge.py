@@ -3,8 +3,6 @@
 The judge sees what the clients see, and each server's role and term.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

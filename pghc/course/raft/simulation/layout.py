@@ -1,7 +1,5 @@
 """Finds out where and how a reader's server keeps its log, by watching three of them on a day without faults."""
 
-from __future__ import annotations
-
 from bdb import BdbQuit
 from dataclasses import replace
 
@@ -29,7 +27,7 @@ def layout_of(server: type) -> Layout:
         world.pass_time(world.names, _CATCH_UP_SECONDS)
     except BdbQuit:  # the reader has left the debugger
         raise
-    except (Exception, SystemExit):  # the simulation reports it
+    except Exception, SystemExit:  # the simulation reports it
         if world is None:
             return Layout()
 

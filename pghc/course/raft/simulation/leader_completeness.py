@@ -1,7 +1,5 @@
 """Compares a reader's invariant with Leader Completeness, in the states of a run and in seeded states."""
 
-from __future__ import annotations
-
 from bdb import BdbQuit
 from dataclasses import dataclass
 from random import Random
@@ -53,7 +51,7 @@ class ComparedInvariant:
     def _ask(self, servers: list[Any]) -> object:
         try:
             return self.answer(list(servers))
-        except (BdbQuit, NotImplementedError):
+        except BdbQuit, NotImplementedError:
             raise
         except Exception as error:
             raise Broken(INVARIANT_RAISES, f"{raised(error)}\n{_describe_state(servers)}") from error

@@ -1,7 +1,5 @@
 """Plays the steps of a run, and shrinks a run that fails."""
 
-from __future__ import annotations
-
 from bdb import BdbQuit
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ An episode mostly finishes its work. So some runs are duels, in which two leader
 Others are rematches, in which no server restarts, so that what it remembers of an earlier term can do harm.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

@@ -1,7 +1,5 @@
 """A world that records each call of a server. Only a failed run is played in it, so a green check pays nothing."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Tells a simulated run: a moment of the figure for each step, and several for a last step in which it fails."""
 
-from __future__ import annotations
-
 from functools import partial
 from textwrap import shorten
 from typing import Any

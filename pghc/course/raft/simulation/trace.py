@@ -1,19 +1,14 @@
 """The calls of a failed run: as a DataFrame, as text, and folded step by step for a notebook."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from html import escape
 from itertools import groupby
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy import pandas as pd
 
 from pghc.course.checking.captured_prints import excerpt
 from pghc.course.raft.simulation.recording import UNSET, Message, ServerCall
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from pghc.course.raft.simulation.recording import ServerCall
 
 COLUMNS = ("step", "server", "time", "event", "sender", "message", "changed", "loaded", "saved", "sent", "printed")
 #: A step shows this many of its first calls, and of its last. The DataFrame has all.
@@ -34,8 +29,6 @@ class Trace:
     damage: tuple[int, str] | None = None
 
     def frame(self) -> pd.DataFrame:
-        import pandas as pd  # it takes long to import
-
         rows = [[getattr(call, column) for column in COLUMNS] for call in self.calls]
         frame = pd.DataFrame(rows, columns=list(COLUMNS), dtype=object)
         return frame.astype({"step": int, "time": float}).rename_axis("call")

@@ -1,7 +1,5 @@
 """Plays a server under many seeds, until a run fails."""
 
-from __future__ import annotations
-
 import inspect
 import traceback
 from collections import Counter

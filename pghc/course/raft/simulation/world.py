@@ -1,7 +1,5 @@
 """The reader's servers in one thread, with their messages, disks and clocks. Nothing happens without a step."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache, partial
 from itertools import permutations

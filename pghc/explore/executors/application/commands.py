@@ -1,7 +1,5 @@
 """Runs the user's application: its migration, its server, its seed and its operations."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import json
@@ -9,13 +7,13 @@ import random
 import re
 import socket
 import time
+from annotationlib import Format
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import wait
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from http import HTTPStatus
 from pathlib import Path
-from typing import TypeVar
 
 from pghc.errors import BadInput, raised
 from pghc.explore.executors import answers
@@ -33,8 +31,6 @@ from pghc.explore.wording import printable
 from pghc.host.concurrency import Worker
 from pghc.host.scratch_postgres import LOOPBACK, free_port
 from pghc.host.sql.errors import GET_THE_EXTENSION, NO_EXTENSION
-
-_Result = TypeVar("_Result")
 
 #: `migrate`, `seed` and the server's start may each take so many times the timeout of an operation.
 SET_UP_FACTOR = 12
@@ -198,7 +194,7 @@ class Application:
             if time.monotonic() > deadline:
                 raise self._too_slow(what, seconds)
 
-    def _run_in_worker(self, what: str, work: Callable[[], _Result], seconds: float) -> _Result:
+    def _run_in_worker[T](self, what: str, work: Callable[[], T], seconds: float) -> T:
         self._command = None
         future = self._worker.submit(work)
         if not wait([future], seconds).done:
@@ -243,7 +239,7 @@ class Application:
 
 def _needs_argument(function: Callable[..., object]) -> bool:
     try:
-        inspect.signature(function).bind()
+        inspect.signature(function, annotation_format=Format.STRING).bind()
     except TypeError:
         return True
     except ValueError:  # some built-in functions have no signature

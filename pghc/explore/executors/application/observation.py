@@ -4,8 +4,6 @@ An operation may still work after its answer, as in a background task. To watch 
 branch of an operation is watched once. Its later runs wait only until they have done as much.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

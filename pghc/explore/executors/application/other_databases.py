@@ -8,8 +8,6 @@ folder, in a folder to which they ``cd``, beside a script that they name, and th
 ``.env`` and ``.env.*`` in the folders above, and the files that a command or a variable names.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 As a program, this module ends the commands of one folder. The owner's guard runs it.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

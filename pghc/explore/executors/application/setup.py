@@ -1,7 +1,5 @@
 """Lets the application make its schema and its first rows, and makes sure that it does so on the scratch server."""
 
-from __future__ import annotations
-
 import re
 
 from psycopg import sql

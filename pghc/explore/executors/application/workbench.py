@@ -6,8 +6,6 @@ changed are committed in the region. From there on, they replicate like those of
 An operation is refused if it does something on the workbench that no region could repeat.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator
@@ -250,7 +248,7 @@ class Workbench:
             with self._admin.transaction():
                 self._admin.execute("lock table _explore.log in exclusive mode")
                 yield
-        except (psycopg.errors.LockNotAvailable, psycopg.errors.DeadlockDetected):
+        except psycopg.errors.LockNotAvailable, psycopg.errors.DeadlockDetected:
             remedy = "Let each operation end its transaction, and turn timers off."
             raise self.application.refusal("the application holds a lock between two operations", remedy) from None
 

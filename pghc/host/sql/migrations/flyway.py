@@ -1,7 +1,5 @@
 """Orders the files of a folder as ``flyway migrate`` applies them to an empty database."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Chooses the files of a folder of migrations, and puts them in the order of their tool."""
 
-from __future__ import annotations
-
 import os
 import re
 import warnings

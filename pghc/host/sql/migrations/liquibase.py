@@ -1,7 +1,5 @@
 """Reads Liquibase's formatted SQL, and finds the SQL files that a changelog in XML, YAML or JSON names."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Reads the comments by which tools mark the undo in a file, and a migration that runs outside a transaction."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from bisect import bisect_left

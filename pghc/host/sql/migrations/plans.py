@@ -1,7 +1,5 @@
 """Finds the scripts that Sqitch's plan or Drizzle's journal lists, in order."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The loader resets all settings between two files, which also ends a SET LOCAL wh
 It then repeats the statements whose settings the tool would still have.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The migration tools, and a file and its parts as one of them runs them."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import Enum

@@ -1,7 +1,5 @@
 """An API node as a process whose servers are all away: how it treats odd clients, and how it ends."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -1,7 +1,5 @@
 """One error planted in a large right history is found, at its entry, and nothing else is accused."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

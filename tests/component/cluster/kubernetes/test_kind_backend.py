@@ -1,7 +1,5 @@
 """What the kind backend does when programs, machines and people do not do as they should. Programs are stand-ins."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

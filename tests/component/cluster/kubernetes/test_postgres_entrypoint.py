@@ -1,7 +1,5 @@
 """What a Postgres pod does with the volume that it finds, before any server runs. Postgres' programs are stand-ins."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -480,7 +480,7 @@ class Town(Machine):
         self.python(THREE_REGIONS)
         self.script("cluster/images/build.sh", "printf 'a:1\\nb:1\\nc:1\\n'")
 
-    def start(self) -> "subprocess.Popen[str]":
+    def start(self) -> subprocess.Popen[str]:
         """up.sh, up to where kind makes the cluster."""
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         command = [self.checkout / "cluster/up.sh", "--name", "x", "--node-image", "any"]

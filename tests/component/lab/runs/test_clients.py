@@ -1,7 +1,5 @@
 """What clients do and record, on a writer that answers as the test wants."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

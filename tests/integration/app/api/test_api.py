@@ -1,7 +1,5 @@
 """API nodes on a running cluster: the promises that their clients rely on."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

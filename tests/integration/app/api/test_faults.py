@@ -1,7 +1,5 @@
 """Clients of API nodes while servers, nodes and links are hurt: what they were told stands in the chain, once."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import threading

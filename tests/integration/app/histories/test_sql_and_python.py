@@ -1,7 +1,5 @@
 """The database, by recomputation in SQL, and Python, from the rows, find the same on the same data."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """A cluster starts and stops although its directory has been changed."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tempfile

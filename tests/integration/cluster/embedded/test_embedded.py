@@ -1,7 +1,5 @@
 """The embedded backend's life: start, stop, death and healing, on clusters of its own that are as small as can be."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -18,7 +16,7 @@ from contextlib import closing, suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psutil
 import psycopg
@@ -41,7 +39,6 @@ from tests.helpers.replacing import data_of
 from tests.helpers.waiting import Stalls, eventually, lives, until
 
 ROOT = os.geteuid() == 0
-T = TypeVar("T")
 
 
 def small(delay_ms: float = 5, replicas: int = 0, regions: int = 2) -> Topology:
@@ -98,7 +95,7 @@ def processes_of(backend: Embedded) -> list[psutil.Process]:
     return [own, *own.children(recursive=True)]
 
 
-def of_each(processes: Iterable[psutil.Process], ask: Callable[[psutil.Process], T]) -> list[T]:
+def of_each[T](processes: Iterable[psutil.Process], ask: Callable[[psutil.Process], T]) -> list[T]:
     """What each answers, but for those that have ended: Postgres ends processes of its own at any time."""
     answers = []
     for process in processes:
@@ -686,7 +683,7 @@ def little_disk() -> Iterator[Path]:
     place.chmod(0o755)
     try:
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=20m,mode=755", "none", place], check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         place.rmdir()
         pytest.skip("mounting is not allowed here")
     yield place

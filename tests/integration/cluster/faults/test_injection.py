@@ -1,7 +1,5 @@
 """Faults on real servers: what they break, and that nothing of it stays."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack
 from itertools import chain

@@ -187,6 +187,18 @@ def test_the_workbench_judges_rare_tables_as_sql_does(names):
     alike_through_the_workbench(*names.split())
 
 
+def test_the_annotations_of_a_function_may_name_what_only_a_type_checker_imports():
+    def migrate(url: NotImported):  # noqa: F821
+        with psycopg.connect(url) as connection:
+            connection.execute(TABLE)
+
+    def read():
+        with psycopg.connect() as connection:
+            return connection.execute("select n from t").fetchall()
+
+    assert explore(migrate=migrate, operations={"read": read}, timeout=TIMEOUT).exit_code == 0
+
+
 @pytest.mark.exhaustive("a further variant of explore")
 def test_functions_keep_their_pool_and_the_callers_environment_returns(monkeypatch):
     monkeypatch.setenv("DATABASE_URL", "mine")

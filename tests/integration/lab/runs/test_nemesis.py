@@ -1,7 +1,5 @@
 """Randomised faults: the exact writers stand them, the others are caught. `benchmarks.faults` tries many seeds."""
 
-from __future__ import annotations
-
 import pytest
 
 from pghc.cluster.interface import Backend

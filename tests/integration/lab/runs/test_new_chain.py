@@ -1,7 +1,5 @@
 """A new chain may begin under the clients of a run."""
 
-from __future__ import annotations
-
 import pytest
 
 from pghc.cluster.embedded.backend import Embedded

@@ -1,7 +1,5 @@
 """A reader's class, function or block meets faults, and the result says whether the appends resumed."""
 
-from __future__ import annotations
-
 import re
 import threading
 

@@ -1,7 +1,5 @@
 """What an API node decides before it asks any server."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

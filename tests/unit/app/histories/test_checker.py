@@ -1,7 +1,5 @@
 """Verdicts on small chains and histories agree with the definition, whatever is in them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from itertools import permutations

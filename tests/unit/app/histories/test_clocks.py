@@ -1,7 +1,5 @@
 """Vector clocks order what happened before as its definition does: by paths of steps and messages."""
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import permutations
 

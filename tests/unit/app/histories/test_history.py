@@ -1,7 +1,5 @@
 """Histories: what is written is read back, what is malformed is named, exports are what the other tools read."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

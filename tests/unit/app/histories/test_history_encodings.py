@@ -1,7 +1,5 @@
 """Histories as other programs save them: judged by what they contain, or refused with the real cause."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Another judge than the checker, in another language, comes to the same verdict on right and corrupted histories."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 
@@ -320,9 +318,10 @@ CORRUPTIONS: list[Corruption] = [
     each
     for name, each in list(globals().items())
     if getattr(each, "__module__", "") == __name__
-    and getattr(each, "__annotations__", {}) == {"story": "Story", "return": "None"}
+    and getattr(each, "__annotations__", {}) == {"story": Story, "return": None}
     and not name.startswith("test_")
 ]
+assert CORRUPTIONS
 
 
 def whole(_story: Story) -> None:

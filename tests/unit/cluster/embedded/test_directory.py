@@ -1,7 +1,5 @@
 """A cluster uses and deletes only its own files, wherever its directory is now."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import json

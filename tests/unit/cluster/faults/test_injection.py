@@ -1,7 +1,5 @@
 """Faults on a backend that only remembers what it was told."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import AbstractContextManager, suppress
 from typing import Any

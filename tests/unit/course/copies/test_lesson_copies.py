@@ -1,7 +1,5 @@
 """The reader's copy of the lessons: what is updated, what is kept, and that no interruption breaks it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

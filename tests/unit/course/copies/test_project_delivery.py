@@ -1,7 +1,5 @@
 """The project reaches a student, alone or in a class, and an update keeps the student's server."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which promise a short history kept: as the definitions say, tried out on all orders, and explained by the least."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """What is seen live, and what follows from it: pure."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import tempfile

@@ -1,7 +1,5 @@
 """How a run of the page ends and gets its verdict. Mocks stand for the clients and the cluster."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What the summary of a full stream keeps, so that the page can still draw any later moment."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pghc.lab.live.events import Event, Stream, field, make

@@ -1,7 +1,5 @@
 """What is seen and asked live at the same moment: threads of the page's server do not get in each other's way."""
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

@@ -20,7 +20,7 @@ def shell(monkeypatch):
     shell = SimpleNamespace(execution_count=1, shown=[])
     monkeypatch.setattr(fault_notes, "current_shell", lambda: shell)
     monkeypatch.setattr(fault_notes, "_notes", fault_notes._Notes())
-    monkeypatch.setattr("IPython.display.display", lambda note: shell.shown.append(note.data))
+    monkeypatch.setattr(fault_notes, "display", lambda note: shell.shown.append(note.data))
     return shell
 
 

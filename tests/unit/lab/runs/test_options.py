@@ -1,7 +1,5 @@
 """A run refuses what it cannot use before it asks a server."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from types import SimpleNamespace
@@ -21,6 +19,11 @@ class Sharing(Causal):
     def write(self, requests, deadline):
         with SHARED:
             return super().write(requests, deadline)
+
+
+class Annotated(Causal):
+    def __init__(self, view: NotImported, step):  # noqa: F821
+        super().__init__(view, step)
 
 
 @pytest.mark.parametrize(
@@ -73,3 +76,7 @@ def test_an_error_in_the_file_is_the_users(file, source, words):
     file.write_text(source)
     with pytest.raises(BadInput, match=words):
         LAB.run("beside:W")
+
+
+def test_the_annotations_of_a_writer_may_name_what_only_a_type_checker_imports():
+    assert writer_class(f"{__name__}:Annotated") is Annotated

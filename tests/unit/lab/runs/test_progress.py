@@ -1,7 +1,5 @@
 """Progress is yes, no or unknown, and the figures say the same."""
 
-from __future__ import annotations
-
 import math
 import time
 from array import array

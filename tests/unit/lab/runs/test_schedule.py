@@ -1,7 +1,5 @@
 """Schedules of faults: what a seed stands for."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A region that is down at the end of a run leaves the verdict unknown, and the verdict does not suggest lost data."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator, Sequence
 from pathlib import Path
