@@ -22,7 +22,7 @@ autodoc_default_options = {"special-members": "__getitem__"}
 autodoc_member_order = "bysource"
 autodoc_typehints = "none"
 autodoc_preserve_defaults = True
-autodoc_mock_imports = ["cloudpickle", "ipywidgets", "matplotlib", "networkx", "numpy", "pandas"]  # the extra `lab`
+autodoc_mock_imports = ["cloudpickle", "ipywidgets", "matplotlib", "networkx"]  # the extra `lab`
 toc_object_entries_show_parents = "hide"
 
 nb_execution_mode = "off"

@@ -19,6 +19,6 @@ compile "$@" --constraint requirements/all.txt --extra lab --group course --outp
 sed -n 's/==.*//p' requirements/course.txt | grep '^[a-z]' | uniq >pghc/course/marking/marking_packages.txt # for Validate
 compile "$@" --constraint requirements/all.txt --constraint requirements/course.txt --extra lab --group image --output-file requirements/image.txt requirements/build.in
 compile "$@" --constraint requirements/image.txt --group hub --output-file requirements/hub.txt
-compile "$@" --constraint requirements/run.txt --group site --output-file requirements/site.txt requirements/build.in
+compile "$@" --constraint requirements/all.txt --group site --output-file requirements/site.txt requirements/build.in
 oldest=3.9
 resolve "$@" --output-file requirements/python.txt requirements/python.in

@@ -196,7 +196,7 @@ def test_the_annotations_of_a_function_may_name_what_only_a_type_checker_imports
         with psycopg.connect() as connection:
             return connection.execute("select n from t").fetchall()
 
-    assert explore(migrate=migrate, operations={"read": read}, timeout=TIMEOUT).exit_code == 0
+    assert explore(migrate=migrate, operations={"read": read}, timeout=TIMEOUT).causes == []
 
 
 @pytest.mark.exhaustive("a further variant of explore")
