@@ -70,7 +70,7 @@ def scripts_for(checkout, node, base):
     """A copy of cluster/ that differs only in its pinned images."""
     shutil.copytree(ROOT / "cluster", checkout / "cluster")
     shutil.copytree(ROOT / "pghc", checkout / "pghc")
-    for name in (".venv", "pyproject.toml", "requirements", "scripts"):
+    for name in (".python-version", ".venv", "pyproject.toml", "requirements", "scripts"):
         (checkout / name).symlink_to(ROOT / name)
     (checkout / "cluster/images/pinned.sh").write_text(f"stock={node} own_image=none stock_base={base} own_base=none")
     return checkout / "cluster"

@@ -28,6 +28,7 @@ from pghc.course.cells.cell_history import past_statements
 from pghc.course.cells.statements import CellStatement, narrow_import, statements_of
 from pghc.errors import BadInput
 from pghc.host import processes
+from pghc.host.lazy_imports import resolve_imports
 from pghc.lab.database import Database
 from pghc.lab.lab import Lab
 from pghc.lab.notebook.shell import current_shell
@@ -129,7 +130,7 @@ class HomeModule:
         for earlier, past in enumerate(self._past[: place + 1]):
             if past.statement.is_import and name in past.statement.defines:
                 narrow = narrow_import(past.statement, set(past.statement.defines - {name}))
-                if earlier == place or narrow.code.startswith(f"import {name}."):
+                if earlier == place or narrow.code.removeprefix("lazy ").startswith(f"import {name}."):
                     self._parts.append((earlier, narrow))
 
     def _add_statement(self, place: int, when: int) -> None:
@@ -145,6 +146,9 @@ class HomeModule:
         for name in sorted(statement.uses_later):  # a function looks these up whenever it is called
             self._add_name(name, when)
             self._add_name(name, _END)
+        for name in sorted(statement.uses - statement.uses_later - statement.uses_at_once):  # only in annotations
+            if self._binding(name, place) == _START != self._binding(name, _END):  # it is defined further down
+                self._add_name(name, _END)
 
     def _add_builtin(self, name: str) -> None:
         if name == "display":
@@ -171,6 +175,7 @@ class HomeModule:
             [definition] = statements_of(dedent(inspect.getsource(function)))
         except (OSError, ValueError) as error:
             raise BadInput(f"the source of `{name}` is unknown", "Define it in a cell, and run that cell.") from error
+        resolve_imports(function)
         names = function.__globals__
         for used in sorted(definition.uses - definition.defines - self._given):
             if names is self._notebook:

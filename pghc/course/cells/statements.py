@@ -141,8 +141,6 @@ def _statement(lines: list[bytes], node: ast.stmt, cell: int | None) -> CellStat
     uses_at_once = frozenset(each.get_name() for each in table.get_symbols() if each.is_referenced())
     if isinstance(node, ast.AugAssign):  # symtable counts `x += 1` only as an assignment
         uses_at_once |= defines
-    # Annotations have a scope of their own, which a call does not run
-    bodies = [each for each in table.get_children() if each.get_name() != "__annotate__"]
     is_definition = isinstance(node, _DEFINITIONS)
     has_no_effect = is_definition or isinstance(node, ast.ClassDef) or bool(uses & _OF_EXPERIMENTS)
     return CellStatement(
@@ -153,18 +151,28 @@ def _statement(lines: list[bytes], node: ast.stmt, cell: int | None) -> CellStat
         changes=frozenset() if has_no_effect else frozenset(_changed_names(node)),
         uses=uses,
         uses_at_once=uses_at_once,
-        uses_later=frozenset().union(*map(_global_names, bodies)),
+        uses_later=frozenset(_names_in_bodies(table)),
         is_import=isinstance(node, ast.Import | ast.ImportFrom),
         is_cheap=is_definition or (isinstance(node, ast.Assign) and not uses),
     )
 
 
 def _global_names(table: symtable.SymbolTable) -> Iterator[str]:
-    for symbol in table.get_symbols():
-        if symbol.is_referenced() and symbol.is_global():
-            yield symbol.get_name()
+    yield from _read_in(table)
     for inner in table.get_children():
         yield from _global_names(inner)
+
+
+def _names_in_bodies(table: symtable.SymbolTable) -> Iterator[str]:
+    """The global names in its functions and classes. Annotations have a scope of their own, which no call runs."""
+    for inner in table.get_children():
+        if inner.get_name() != "__annotate__":
+            yield from _read_in(inner)
+            yield from _names_in_bodies(inner)
+
+
+def _read_in(scope: symtable.SymbolTable) -> list[str]:
+    return [symbol.get_name() for symbol in scope.get_symbols() if symbol.is_referenced() and symbol.is_global()]
 
 
 def _changed_names(statement: ast.stmt) -> Iterator[str]:

@@ -19,6 +19,7 @@ import psutil
 
 from pghc.course.cells.cell_history import DefinitionOrigin, is_outdated, origin_of
 from pghc.errors import OUR_FOLDERS, BadInput, raised
+from pghc.host.lazy_imports import resolve_imports
 from pghc.lab.notebook.shell import current_shell
 
 
@@ -286,6 +287,7 @@ def _used_by(part: object) -> Iterator[object]:
     elif isinstance(part, property):
         yield from (part.fget, part.fset)
     elif isinstance(part, FunctionType) and _is_readers(part.__code__.co_filename):
+        resolve_imports(part)
         yield from map(part.__globals__.get, _global_names(part.__code__))
         yield from map(sys.modules.get, _operands(part.__code__, ["IMPORT_NAME"]))
     yield inspect.getattr_static(part, "__wrapped__", None)  # of a decorator, such as `cache`

@@ -15,6 +15,8 @@ from functools import partial
 from types import CodeType, FunctionType
 from typing import Any
 
+from pghc.host.lazy_imports import resolve_imports
+
 #: Python splits ``f"select '{n} days'; delete ..."`` at the value, so the second piece begins inside an SQL string.
 #: Any string whose first quote looks like a closing one is therefore also read from that quote on.
 _CLOSING_QUOTE = re.compile(r"[^']*'(?=[\s,);:|])")
@@ -54,6 +56,7 @@ def _values(function: object) -> Iterator[Any]:
     elif inspect.ismethod(function):
         yield from _values(function.__func__)
     elif isinstance(function, FunctionType):
+        resolve_imports(function)
         for value in _in_code(function.__code__, function.__globals__):
             if value is not function.__doc__:
                 yield value

@@ -3,23 +3,18 @@
 import dis
 import inspect
 import linecache
-import marshal
 import pickle
 import sys
 from collections.abc import Sequence
-from contextlib import ExitStack
 from dataclasses import dataclass, field
-from io import BytesIO
 from pathlib import Path
-from types import CodeType
 from typing import Any, cast
 
 from pghc.app.writers.base import Appender
 from pghc.app.writers.choosing import is_users, writer_class
 from pghc.errors import BadInput
+from pghc.host.lazy_imports import resolve_imports
 from pghc.lab.notebook.import_errors import needs_lab
-
-_UNPICKLABLE = (pickle.PicklingError, TypeError, AttributeError, ValueError, RuntimeError)
 
 
 @dataclass(frozen=True)
@@ -71,28 +66,19 @@ def code_of(kind: type, *, by_value: bool) -> WriterCode:
 def _pickled(kind: type) -> bytes:
     """The class with its code and with copies of the variables that it uses. Raises `BadInput`."""
     with needs_lab("a run of a class"):
-        import cloudpickle
+        from pghc.lab.notebook.pickling import UNPICKLABLE, pickled
 
-    class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types
-        def reducer_override(self, value: object) -> object:
-            if isinstance(value, CodeType):  # cloudpickle would drop the name of its file, which an error needs
-                return marshal.loads, (marshal.dumps(value),)
-            return super().reducer_override(value)
-
-    with ExitStack() as stack:
-        for module in filter(is_users, {sys.modules.get(base.__module__) for base in kind.__mro__}):
-            cloudpickle.register_pickle_by_value(module)
-            stack.callback(cloudpickle.unregister_pickle_by_value, module)
-        # The variables first and one by one, so that the error can name the culprit
-        parts = {f"`{name}`, which": value for name, value in _variables(kind).items()} | {"something that": kind}
-        for part, value in parts.items():
-            file = BytesIO()
-            try:
-                Pickler(file).dump(value)
-            except _UNPICKLABLE as error:
-                what = f"{kind.__name__} uses {part} cannot be copied to another process ({error}); nothing was written"
-                raise BadInput(what, "Create connections and locks in the writer's constructor.") from error
-    return file.getvalue()
+    of_bases = {sys.modules.get(base.__module__) for base in kind.__mro__}
+    modules = [module for module in of_bases if module and is_users(module)]
+    # The variables first and one by one, so that the error can name the culprit
+    parts = {f"`{name}`, which": value for name, value in _variables(kind).items()} | {"something that": kind}
+    for part, value in parts.items():
+        try:
+            data = pickled(value, modules)
+        except UNPICKLABLE as error:
+            what = f"{kind.__name__} uses {part} cannot be copied to another process ({error}); nothing was written"
+            raise BadInput(what, "Create connections and locks in the writer's constructor.") from error
+    return data
 
 
 def _variables(kind: type) -> dict[str, object]:
@@ -100,6 +86,7 @@ def _variables(kind: type) -> dict[str, object]:
     found: dict[str, object] = {}
     for _, method in inspect.getmembers(kind, inspect.isfunction):
         if method.__module__ == "__main__" or is_users(sys.modules.get(method.__module__)):
+            resolve_imports(method)
             found |= {name: method.__globals__[name] for name in _globals_of(method) if name in method.__globals__}
     return {name: value for name, value in found.items() if not isinstance(value, type)}
 

@@ -50,6 +50,7 @@ STYLES = {
     "alias": ["from math import floor as down, pi\ndef f(): return down(7.5)"],
     "star": ["from math import *", "def f(): return floor(7.5)"],
     "submodule": ["import xml.dom\nimport xml.sax", "def f(): return xml.dom.Node.PROCESSING_INSTRUCTION_NODE"],
+    "lazy": ["lazy import xml.dom\nlazy import xml.sax", "def f(): return xml.dom.Node.PROCESSING_INSTRUCTION_NODE"],
     "optional_import": [
         "try:\n    import absent as m\nexcept ImportError:\n    import math as m",
         "f = lambda: m.isqrt(49)",
@@ -85,6 +86,11 @@ STYLES = {
     "main_block": ["if __name__ == '__main__':\n    def f(): return 7"],
     "restored_builtin": ["sum = 3", "del sum", "def f(): return sum([7])"],
     "changed_set": ["S = set()\ndef fill(): S.add(7)\nfill()", "def f(): return max(S)"],
+    "annotations": [
+        "import dataclasses as d\n@d.dataclass\nclass C:\n    n: Unknown",
+        "def f() -> Other: return C(7).n",
+    ],
+    "forward": ["class A:\n    b: B", "class B:\n    n = 7", "def f(): return A.__annotations__['b'].n"],
     "future": ["from __future__ import annotations", "def f() -> Unknown: return 7"],
 }
 #: The reason, and the cells.

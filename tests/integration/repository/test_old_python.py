@@ -92,6 +92,8 @@ def home():
 @pytest.mark.parametrize("version", ["3.9", pytest.param("3.10", marks=pytest.mark.exhaustive("a further version"))])
 def test_make_lab_leads_to_the_first_output_of_lesson_01(home, version):
     laptop = Laptop(home, version)
+    with laptop.running("python3", "-m", "pghc", "down") as too_old:
+        assert "PGHC needs Python 3.15" in too_old.communicate(timeout=60)[0]
     with laptop.running("make", "lab") as lab:
         for line in lab.stdout:
             print(line, end="")

@@ -1,7 +1,6 @@
 """The lesson's server in three processes, one per region, with its clients and the faults of the lesson."""
 
 import json
-import pickle
 import tempfile
 import threading
 import time
@@ -15,8 +14,6 @@ from queue import Empty, SimpleQueue
 from types import ModuleType
 from typing import Any, NamedTuple
 from uuid import uuid4
-
-lazy import cloudpickle
 
 from pghc.cluster.faults.actions import require_ability
 from pghc.cluster.faults.injection import Faults
@@ -35,6 +32,7 @@ from pghc.lab.database import Database
 from pghc.lab.notebook.time_limits import in_thread
 lazy from pghc.course.raft.figures import draw_logs, draw_roles
 lazy from pghc.lab.lab import Lab
+lazy from pghc.lab.notebook import pickling
 lazy from pghc.lab.plots import Plot
 
 #: For an election, and for the servers to agree.
@@ -76,17 +74,10 @@ def raft_servers(
 
 
 def pack(value: object, modules: Collection[ModuleType] = ()) -> bytes:
-    """Pickle a notebook's functions and classes with their code, because another process cannot import them.
-
-    So are those of ``modules``, whose files may change before a server restarts.
-    """
+    """The reader's code for a server's process, with that of ``modules``. Raises `BadInput`."""
     try:
-        with ExitStack() as stack:
-            for module in modules:
-                cloudpickle.register_pickle_by_value(module)
-                stack.callback(cloudpickle.unregister_pickle_by_value, module)
-            return bytes(cloudpickle.dumps(value))
-    except (pickle.PicklingError, TypeError, AttributeError, ValueError) as error:
+        return pickling.pickled(value, modules)
+    except pickling.UNPICKLABLE as error:
         what = f"your code uses something that cannot go to another process ({error}), so no server was started"
         raise BadInput(what, "Use only plain functions, classes, data and imported modules in it.") from error
 

@@ -362,6 +362,24 @@ def countdown(number=LIMIT):
     assert pickle.loads(pack(names["countdown"]))() == [7, 5, 3]  # noqa: S301
 
 
+def test_a_notebooks_code_may_have_lazy_imports_and_annotations_that_name_nothing() -> None:
+    names = in_notebook("""
+import dataclasses
+lazy import xml.dom.pulldom
+lazy from colorsys import ONE_THIRD
+@dataclasses.dataclass
+class Vote:
+    term: Unknown
+    def rule(self, other: Unknown) -> Unknown:
+        return xml.dom.pulldom.COMMENT, self.term * ONE_THIRD
+""")
+    program = "import pickle, sys; print(pickle.load(sys.stdin.buffer)(3).rule(None))"
+    said = subprocess.check_output([sys.executable, "-c", program], input=pack(names["Vote"]), timeout=60)
+    assert said == b"('COMMENT', 1.0)\n"
+    names["Unknown"] = int
+    assert names["Vote"].rule.__annotations__ == {"other": int, "return": int}, "the reader's function is unchanged"
+
+
 def test_code_that_cannot_go_to_another_process_is_refused() -> None:
     names = in_notebook("def rule(): return lock")
     names["lock"] = threading.Lock()

@@ -2,6 +2,7 @@
 
 from functools import wraps
 from types import SimpleNamespace
+lazy from string import octdigits
 
 import pytest
 
@@ -16,6 +17,10 @@ PICTURE = b"\x89PNG"
 def test_an_attribute_is_not_the_global_variable_of_the_same_name():
     settings = SimpleNamespace(query="select 1")
     assert strings(lambda db: db.execute(settings.query)) == []
+
+
+def test_a_lazily_imported_string_is_found_before_its_first_use():
+    assert strings(lambda db: db.execute(octdigits)) == ["01234567"]
 
 
 def test_binary_data_and_a_variable_without_a_value_do_no_harm():

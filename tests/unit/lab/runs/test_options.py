@@ -3,6 +3,7 @@
 import sys
 import threading
 from types import SimpleNamespace
+lazy from colorsys import ONE_THIRD
 
 import pytest
 
@@ -10,6 +11,7 @@ from pghc import Causal, Lab
 from pghc.app.writers.choosing import current_class, writer_class
 from pghc.cluster.topology_files import load
 from pghc.errors import BadInput
+from pghc.lab.runs.own_writers import code_of
 
 LAB = Lab(SimpleNamespace(topology=load(), view=lambda _region: None))
 SHARED = threading.Lock()
@@ -24,6 +26,7 @@ class Sharing(Causal):
 class Annotated(Causal):
     def __init__(self, view: NotImported, step):  # noqa: F821
         super().__init__(view, step)
+        self.share = ONE_THIRD
 
 
 @pytest.mark.parametrize(
@@ -78,5 +81,6 @@ def test_an_error_in_the_file_is_the_users(file, source, words):
         LAB.run("beside:W")
 
 
-def test_the_annotations_of_a_writer_may_name_what_only_a_type_checker_imports():
+def test_a_writer_may_have_lazy_imports_and_annotations_that_name_nothing():
+    assert code_of(Annotated, by_value=True).pickled
     assert writer_class(f"{__name__}:Annotated") is Annotated
