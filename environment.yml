@@ -12,7 +12,7 @@ dependencies:
   - pip:
       - --editable .[lab]
       # to run the lessons under testbook: pytest tests/notebooks
-      - pytest>=9
+      - pytest>=9.2
       - pytest-timeout>=2.4
-      - pytest-xdist>=3.8
+      - pytest-xdist>=3.9
       - testbook>=0.4.2

@@ -39,7 +39,7 @@ and the three folders: ``guards/`` defends the writer against mistakes, ``setup/
 Then read ``batch_writer.py``. Its `BatchWriter` keeps the same rules, and commits many more transactions per second if
 many threads share it.
 
-This folder needs only kazoo and psycopg (3.2.4 or later). ``pip install`` of the folder makes it ``pghc_core``. You can
+This folder needs only kazoo and psycopg (3.3 or later). ``pip install`` of the folder makes it ``pghc_core``. You can
 also copy it into your project under any name.
 """
 

@@ -1,6 +1,5 @@
 """pghc.core among the mistakes of a real deployment: what it refuses, and how soon the others continue."""
 
-import inspect
 import threading
 import time
 from dataclasses import replace
@@ -226,10 +225,7 @@ def test_a_chain_that_a_crash_would_empty_is_refused(admin):
 
 @pytest.mark.parametrize("close_returns", [False, True])
 def test_a_pool_keeps_its_size_and_its_next_user_gets_an_untouched_connection(db, close_returns):
-    options = {"close_returns": True} if close_returns else {}
-    if close_returns and "close_returns" not in inspect.signature(ConnectionPool).parameters:
-        pytest.skip("needs psycopg_pool 3.3")
-    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60, **options) as pool:
+    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60, close_returns=close_returns) as pool:
         writer = replace(db.writer(US), connect=lambda name: pool.getconn() if name == US else db.connect(name))
         run(writer)
         with pytest.raises(psycopg.errors.DivisionByZero):
@@ -252,8 +248,6 @@ def test_a_connection_that_its_caller_returns_to_the_pool_is_not_returned_twice(
 
 
 def test_a_pooled_connection_that_the_writer_refuses_stays_with_the_caller_who_gave_it(db):
-    if "close_returns" not in inspect.signature(ConnectionPool).parameters:
-        pytest.skip("needs psycopg_pool 3.3")
     with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60, close_returns=True) as pool:
         given = pool.getconn()
         given.execute("create temporary table draft as select 1")

@@ -13,14 +13,13 @@ from pghc import core
 from tests.helpers import ROOT
 
 
-def test_the_core_has_the_version_the_licence_and_the_upper_bounds_of_the_lab():
+def test_the_core_has_the_version_the_licence_and_the_bounds_of_the_lab():
     lab = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     alone = tomllib.loads((ROOT / "pghc/core/pyproject.toml").read_text())["project"]
     for key in ("version", "requires-python", "license"):
         assert alone[key] == lab[key]
     clients = [each for each in lab["dependencies"] if each.startswith(("kazoo", "psycopg"))]
-    below = re.compile(r"(\[.*\])?>=[\d.]+,")  # scripts/checks/lowest.sh tests the lowest psycopg of each
-    assert [below.sub("", each) for each in alone["dependencies"]] == [below.sub("", each) for each in clients]
+    assert alone["dependencies"] == [re.sub(r"\[.*\]", "", each) for each in clients]
     assert (ROOT / "pghc/core/LICENSE").read_text() == (ROOT / "LICENSE").read_text()
 
 
