@@ -180,7 +180,7 @@ def test_after_back_the_buttons_name_the_recording_that_plays(chromium: Browser,
             page.get_by_label(choice).check()
             until("the choice plays", plays_the_chosen_one)
             expect(frame.locator(".card")).to_have_count(3)
-        page.evaluate("history.back()")
+        page.evaluate("setTimeout(() => history.back())")  # later, or the page may be gone before it answers
         expect(page).to_have_url(f"{base}search.html", timeout=60_000)
         page.go_forward()
         expect(page.get_by_label("a cut link")).to_be_checked()
