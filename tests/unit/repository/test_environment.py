@@ -96,7 +96,7 @@ def test_what_makes_the_site_is_locked_and_nobody_else_installs_it() -> None:
     site = {name(each) for each in groups["site"]}
     assert site
     assert {*map(name, PROJECT["dependencies"])} | site <= set(locked("site"))
-    assert site & set(locked("all")) <= {*map(name, PROJECT["optional-dependencies"]["lab"])}
+    assert site & set(locked("all")) == {"pandas"}  # the lab needs it too
 
 
 @pytest.mark.parametrize("group", ["run", "all", "course", "site", "image", "hub"])
