@@ -19,7 +19,7 @@ from ..connections import query
 from ..errors import MaybeCommitted, NotCommitted, OrderError
 from ..support.opening import Connection
 from ..support.redaction import redacted
-from ..support.subscriptions import is_named_like_subscription
+from ..support.subscriptions import LINKS, PUBLICATIONS, is_named_like_subscription
 from .outcome import CommitProgress
 
 IDLE = psycopg.pq.TransactionStatus.IDLE
@@ -117,23 +117,25 @@ SERVER = "extract(epoch from pg_postmaster_start_time())::text"
 
 #: The first columns of `Receivers`, and those of each `Receiver`.
 RECEIVERS = f"""
-with publications as (
+with links as ({LINKS}), {PUBLICATIONS},
+with_chain as (
     select '"' || replace(replace(pubname, '"', '""'), '''', '''''') || '"' as quoted
-    from pg_publication p where puballtables
+    from publications p where pubinsert and (puballtables
         or exists (select from pg_publication_rel where prpubid = p.oid and prrelid = 'public.chain'::regclass)
-        or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = 'public'::regnamespace)),
+        or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = 'public'::regnamespace))),
 mesh (regions) as (select count(*) from pg_subscription_rel where srrelid = 'public.chain'::regclass),
 senders as (
     -- Only a subscription asks for an origin in these words. That of a lone primary may ask for any
     select r.*, a.datid, a.query,
         (query like '%origin ''none''%' or regions = 0 and query like '%origin ''any''%')
-            and exists (select from publications where strpos(query, quoted) > 0) as takes_chain
+            and exists (select from with_chain where strpos(split_part(query, ' publication_names ', 2), quoted) > 0)
+            as takes_chain
     from pg_stat_replication r join pg_stat_activity a using (pid), mesh),
 receivers as (
     select slot_name::text, true, application_name, takes_chain and replay_lsn is not null,
         (confirmed_flush_lsn - '0/0')::bigint
     from pg_replication_slots left join senders on pid = active_pid
-    where database = current_database() and plugin = 'pgoutput' and not temporary and exists (select from publications)
+    where database = current_database() and plugin = 'pgoutput' and not temporary and exists (select from with_chain)
         and (query like 'START_REPLICATION%' and not takes_chain) is not true  -- a visible stranger
     union all
     select coalesce(slot_name, application_name), false, application_name,
@@ -172,9 +174,13 @@ class Receivers(NamedTuple):
 
     def flushed(self) -> int:
         """The position up to which a second server certainly has the log."""
-        positions = [each.flushed or 0 for each in self.receivers if each.is_identified]
+        positions = [each.flushed or 0 for each in self._replicas_and_regions() if each.is_identified]
         inferred = self._flushed_by_some_region() if self.regions else self._flushed_by_all_subscribers()
         return max([*positions, inferred])
+
+    def _replicas_and_regions(self) -> list[Receiver]:
+        """Those that may be one. The subscriber of a lone primary is no region, and may take only some tables."""
+        return [each for each in self.receivers if self.regions or not each.is_logical]
 
     def _flushed_by_all_subscribers(self) -> int:
         """The position that all slots of a lone primary have confirmed. If it has a subscriber, that is among them."""
@@ -196,7 +202,7 @@ class Receivers(NamedTuple):
 
     def advice(self, lsn: int) -> str:
         """What to do if no second server has confirmed the position ``lsn``."""
-        for each in self.receivers:
+        for each in self._replicas_and_regions():
             if each.reader is not None and (each.flushed is None or each.flushed >= lsn):
                 what = f"This role cannot tell whether {each.name} is a replica or a region that has it"
                 return f"{what}. If it is one, grant the role pg_read_all_stats"

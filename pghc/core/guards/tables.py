@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ..connections import query
 from ..errors import SetupError
-from ..support.subscriptions import LINKS, VERSION, read_note
+from ..support.subscriptions import LINKS, PUBLICATIONS, VERSION, read_note
 from . import ddl, sequences
 from .names import LOCAL_SCHEMA, family, is_named, names
 from .primaries import Primaries
@@ -34,16 +34,6 @@ _DEFERS = """(select bool_or(tgdeferrable and not tgisinternal) from pg_trigger 
 
 #: The cursors whose query runs to its end during the commit.
 _HELD = "select quote_ident(name) from pg_cursor() where is_holdable"
-
-#: A publication counts if this primary subscribes to its name in other regions, or failing that, if it has the chain.
-_PUBLICATIONS = """publications as materialized (
-    select * from pg_publication p order by case
-        when pubname = any (array(select unnest(subpublications) from pg_subscription join links on srsubid = oid))
-            then 1
-        when puballtables or 'public.chain'::regclass in (select prrelid from pg_publication_rel where prpubid = p.oid)
-            or 'public'::regnamespace in (select pnnspid from pg_publication_namespace where pnpubid = p.oid) then 2
-        end
-    fetch first row with ties)"""
 
 #: Whether the publication ``p`` has the table ``t``, and if so whether it sends all changes of all rows and columns.
 #: TRUNCATE counts only if the transaction has run it.
@@ -75,7 +65,7 @@ locked as materialized (
     where c.oid = any (array(select relation from locks))
     and relkind in ('r', 'm', 'f') and relpersistence <> 't' and exists (select from links)
     and relnamespace::regnamespace::text not in ('pg_catalog', '{LOCAL_SCHEMA}')),
-{_PUBLICATIONS}
+{PUBLICATIONS}
 select
     format('%s.%I', relnamespace::regnamespace, relname), {names("family")},
     case
@@ -97,7 +87,7 @@ where relkind <> 'r' or truncated or not current_setting('track_counts')::boolea
 
 #: The tables that this transaction has created, and that every publication sends. Only CREATE writes the column ctid.
 _NEW_AND_PUBLISHED = f"""
-with links as ({LINKS}), {_PUBLICATIONS}
+with links as ({LINKS}), {PUBLICATIONS}
 select format('%s.%I', relnamespace::regnamespace, relname)
 from (select c.*, {family("c.oid")} as family, false as truncated
       from pg_class c join pg_attribute a on attrelid = c.oid and attname = 'ctid'

@@ -18,6 +18,16 @@ Connection = psycopg.Connection[Any]
 #: The subscriptions to the chain. There is one for each other primary.
 LINKS = "select srsubid, xmin as since from pg_subscription_rel where srrelid = 'public.chain'::regclass"
 
+#: A publication counts if this primary subscribes to its name in other regions, or failing that, if it has the chain.
+PUBLICATIONS = """publications as materialized (
+    select * from pg_publication p order by case
+        when pubname = any (array(select unnest(subpublications) from pg_subscription join links on srsubid = oid))
+            then 1
+        when puballtables or 'public.chain'::regclass in (select prrelid from pg_publication_rel where prpubid = p.oid)
+            or 'public'::regnamespace in (select pnnspid from pg_publication_namespace where pnpubid = p.oid) then 2
+        end
+    fetch first row with ties)"""
+
 #: The version of the table ``c``. It changes with its name, and when a subscription gains or loses it.
 VERSION = """left(encode(sha256(textsend(concat(c.oid, c.relnamespace, c.relname, array(
     select xmin::text from pg_subscription_rel where srrelid = c.oid order by srsubid)))), 'hex'), 12)"""

@@ -228,7 +228,7 @@ def test_a_feed_of_changes_and_an_archive_of_the_log_do_not_count(operator, serv
         waiting = pool.submit(pay, new_writer(operator, user=user))
         until(
             "it has committed",
-            lambda: db.execute("select from pg_stat_activity where query ~ '^.with pub'").rowcount,
+            lambda: db.execute("select from pg_stat_activity where query ~ '^.with .*with_chain'").rowcount,
             50,
         )
         db.execute("select pg_logical_emit_message(true, 'later', repeat('x', 60000))")
@@ -273,11 +273,9 @@ def lone(operator, stack):
     return db
 
 
-@pytest.mark.parametrize(
-    ("user", "remedy"), [("app", "pg_read_all_stats|replica_that_is_down"), ("postgres", "replica_that_is_down")]
-)
+@pytest.mark.parametrize("user", ["app", "postgres"])
 def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(
-    operator, servers, stack, tmp_path, lone, user, remedy
+    operator, servers, stack, tmp_path, lone, user
 ):
     stack.enter_context(slot(operator, "replica_that_is_down"))
     feed = ["-S", "feed", "-d", "lone", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
@@ -285,7 +283,7 @@ def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(
     stack.enter_context(running(servers, "pg_recvlogical", *feed))
     connect = partial(operator.connect, dbname="lone", user=user)
     writer = Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=5)
-    with pytest.raises(MaybeCommitted, match=remedy), writer.transaction():
+    with pytest.raises(MaybeCommitted, match="replica_that_is_down"), writer.transaction():
         pass
 
 
@@ -310,28 +308,57 @@ def subscribe(operator, servers, stack, lone):
     return to
 
 
-def test_the_subscriber_of_a_lone_primary_stands_in_for_its_replica_if_the_role_can_identify_it(
-    operator, stack, lone, subscribe
-):
+def test_a_lone_primary_waits_for_its_subscriber_but_not_in_place_of_its_replica(operator, stack, lone, subscribe):
     odd = '"Ann\'s ""all"""'
     lone.execute(f"create publication {odd} for all tables")
     lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
     mirror = subscribe(odd)
-    stack.enter_context(slot(operator, "replica_that_is_down"))
     sequencer = Sequencer(operator.zookeeper, f"/{uuid4()}")
     with Writer(sequencer, EU, partial(operator.connect, dbname="lone"), timeout=60).transaction():
         pass
     assert mirror.execute("table chain").rowcount == 1
-    writer = Writer(sequencer, EU, partial(operator.connect, dbname="lone", user="app"), timeout=SHORT)
-    with pytest.raises(MaybeCommitted, match="no second server"), writer.transaction():
-        pass
+    stack.enter_context(slot(operator, "replica_that_is_down"))
+    for user in ("app", "postgres"):
+        writer = Writer(sequencer, EU, partial(operator.connect, dbname="lone", user=user), timeout=SHORT)
+        with pytest.raises(MaybeCommitted, match=r"no second server.*replica_that_is_down"), writer.transaction():
+            pass
 
 
-def test_a_subscriber_that_does_not_receive_the_chain_is_no_receiver(lone, subscribe):
-    lone.execute("create publication reports")
+@pytest.mark.parametrize(
+    "sql",
+    [
+        pytest.param("create publication reports", id="other tables"),
+        pytest.param("create publication reports for all tables with (publish = 'delete')", id="no inserts"),
+        pytest.param("create publication reports; create publication feed for all tables", id="the slot's namesake"),
+    ],
+)
+def test_a_subscriber_that_does_not_receive_the_chain_is_no_receiver(lone, subscribe, sql):
+    lone.execute(sql)
     lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
     subscribe("reports")
     assert receivers_of(lone).is_alone()
+
+
+def test_a_subscriber_to_the_chain_alone_does_not_stand_in_for_a_region(operator, servers, stack):
+    eu = operator.primaries[EU]
+    eu.execute("create publication audit for table chain")
+    stack.callback(eu.execute, "drop publication audit")
+    operator.primaries[US].execute("create database audit")
+    stack.callback(operator.primaries[US].execute, "drop database audit with (force)")
+    audit = stack.enter_context(operator.connect(US, dbname="audit"))
+    audit.execute("create table chain (zk_id bigint, node_id text, hash text)")
+    audit.execute(
+        f"""create subscription audit connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=postgres'
+            publication audit with (origin = none, copy_data = false, synchronous_commit = local)"""
+    )
+    stack.callback(audit.execute, "drop subscription audit")
+    reading = "select from pg_stat_replication where application_name = 'audit' and state = 'streaming'"
+    until("it reads", lambda: eu.execute(reading).rowcount, 50)
+    with regions_cut_off(operator):
+        with pytest.raises(MaybeCommitted, match="no second server"):
+            pay(new_writer(operator, timeout=SHORT))
+        until("the subscriber has the entry", lambda: audit.execute("table chain").rowcount, 50)
+        assert "audit" not in {each.name for each in receivers_of(eu).receivers}
 
 
 @pytest.mark.parametrize(
