@@ -179,7 +179,7 @@ class Receivers(NamedTuple):
         return max([*positions, inferred])
 
     def _replicas_and_regions(self) -> list[Receiver]:
-        """Those that may be one. The subscriber of a lone primary is no region, and may take only some tables."""
+        """The receivers, without the subscribers of a lone primary, which may take only some tables."""
         return [each for each in self.receivers if self.regions or not each.is_logical]
 
     def _flushed_by_all_subscribers(self) -> int:
