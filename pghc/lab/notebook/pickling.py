@@ -2,11 +2,13 @@
 
 import marshal
 import pickle
-from annotationlib import Format, ForwardRef, get_annotations
+from annotationlib import Format, ForwardRef, call_evaluate_function, get_annotations
 from collections.abc import Iterable
 from contextlib import ExitStack
+from functools import partial
 from io import BytesIO
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, LazyImportType, ModuleType
+from typing import Any, ParamSpec, TypeAliasType, TypeVar, TypeVarTuple
 
 import cloudpickle
 
@@ -33,6 +35,16 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no
             return marshal.loads, (marshal.dumps(value),)
         if isinstance(value, ForwardRef):  # as in a dataclass that names itself. It holds all variables of the notebook
             return ForwardRef, (value.__forward_arg__,)
+        if isinstance(value, TypeAliasType) and value.__module__ in _copied_modules():
+            alias = partial(TypeAliasType, type_params=value.__type_params__)
+            return alias, (value.__name__, _as_text(value.evaluate_value))
+        if isinstance(value, ParamSpec | TypeVarTuple) or (isinstance(value, TypeVar) and value.__infer_variance__):
+            return _type_parameter(value), ()
+        if isinstance(value, LazyImportType):  # `resolve_imports` has tried it
+            try:
+                value.resolve()
+            except Exception as error:
+                raise pickle.PicklingError(f"a lazy import fails: {error}") from error
         if not isinstance(value, FunctionType):
             return super().reducer_override(value)
         resolve_imports(value)
@@ -45,3 +57,25 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no
                 return super().reducer_override(value)
             finally:
                 value.__annotate__ = annotate
+
+
+def _copied_modules() -> set[str]:
+    return {"__main__", *cloudpickle.list_registry_pickle_by_value()}
+
+
+def _type_parameter(parameter: TypeVar | ParamSpec | TypeVarTuple) -> partial[Any]:
+    """What makes a copy of the ``T``, ``**P`` or ``*Ts`` in the brackets of a function, class or alias."""
+    copy: partial[Any] = partial(type(parameter), parameter.__name__)
+    if parameter.has_default():
+        copy = partial(copy, default=_as_text(parameter.evaluate_default))
+    if isinstance(parameter, TypeVar) and parameter.evaluate_bound:
+        copy = partial(copy, bound=_as_text(parameter.evaluate_bound))
+    if isinstance(parameter, TypeVar) and parameter.evaluate_constraints:
+        constraints: Any = call_evaluate_function(parameter.evaluate_constraints, Format.FORWARDREF)
+        copy = partial(copy, *constraints)
+    return copy
+
+
+def _as_text(evaluate: Any) -> str:
+    """A type that Python evaluates only on demand. It may name itself, or what only a type checker imports."""
+    return str(call_evaluate_function(evaluate, Format.STRING))

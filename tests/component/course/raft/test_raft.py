@@ -380,6 +380,30 @@ class Vote:
     assert names["Vote"].rule.__annotations__ == {"other": int, "return": int}, "the reader's function is unchanged"
 
 
+@pytest.mark.parametrize(
+    "code",
+    [
+        "type Id = str\ndef rule(id: Id = ''): return 7",
+        "type Tree[T] = T | list[Tree[T]] | Unknown\ndef rule(tree: Tree[int] = 0): return 7",
+        "def call[**P](f: Callable[P, int], *a: P.args, **k: P.kwargs): return f(*a)\nrule = lambda: call(int, '7')",
+        "def rule[*Ts](*values: *Ts) -> tuple[*Ts]: return 7",
+        "class Box[T: Unknown, U: (int, Unknown)]: n = 7\ndef rule(): return Box[int, int]().n",
+        "class Node[T: Node]: n = 7\ndef rule(): return Node().n",
+        "class Pair[T, U = int]: n = 7\ndef rule(): return Pair[str]().n",
+    ],
+)
+def test_a_notebooks_code_may_have_type_aliases_and_type_parameters(code) -> None:
+    names = in_notebook(f"from collections.abc import Callable\n{code}")
+    program = "import pickle, sys; print(pickle.load(sys.stdin.buffer)())"
+    assert subprocess.check_output([sys.executable, "-c", program], input=pack(names["rule"]), timeout=60) == b"7\n"
+
+
+def test_a_lazy_import_that_fails_is_named() -> None:
+    names = in_notebook("lazy import absent\ndef rule(): return absent")
+    with pytest.raises(BadInput, match="a lazy import fails: No module named 'absent'"):
+        pack(names["rule"])
+
+
 def test_code_that_cannot_go_to_another_process_is_refused() -> None:
     names = in_notebook("def rule(): return lock")
     names["lock"] = threading.Lock()
