@@ -115,24 +115,28 @@ def second_copy(db: Connection, outcome: CommitProgress, deadline: float) -> Ite
 #: A position in the log means nothing on another server, such as a promoted replica at the same address.
 SERVER = "extract(epoch from pg_postmaster_start_time())::text"
 
+#: Whether a sender's ``query`` asks for the publication ``pubname``.
+_IS_READ = """strpos(split_part(query, ' publication_names ', 2),
+    '"' || replace(replace(pubname, '"', '""'), '''', '''''') || '"') > 0"""
+
 #: The first columns of `Receivers`, and those of each `Receiver`.
 RECEIVERS = f"""
 with links as ({LINKS}), {PUBLICATIONS},
 with_chain as (
-    select '"' || replace(replace(pubname, '"', '""'), '''', '''''') || '"' as quoted
-    from publications p where pubinsert and (puballtables
+    select pubname from pg_publication p where pubinsert and (puballtables
         or exists (select from pg_publication_rel where prpubid = p.oid and prrelid = 'public.chain'::regclass)
         or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = 'public'::regnamespace))),
-mesh (regions) as (select count(*) from pg_subscription_rel where srrelid = 'public.chain'::regclass),
+mesh (regions) as (select count(*) from links),
 senders as (
     -- Only a subscription asks for an origin in these words. That of a lone primary may ask for any
     select r.*, a.datid, a.query,
         (query like '%origin ''none''%' or regions = 0 and query like '%origin ''any''%')
-            and exists (select from with_chain where strpos(split_part(query, ' publication_names ', 2), quoted) > 0)
-            as takes_chain
+            and exists (select from with_chain where {_IS_READ}) as takes_chain,
+        not exists (select from publications where not {_IS_READ}) as takes_all
     from pg_stat_replication r join pg_stat_activity a using (pid), mesh),
 receivers as (
-    select slot_name::text, true, application_name, takes_chain and replay_lsn is not null,
+    -- One that takes less may still be a region, whose publications have other names
+    select slot_name::text, true, application_name, takes_chain and takes_all and replay_lsn is not null,
         (confirmed_flush_lsn - '0/0')::bigint
     from pg_replication_slots left join senders on pid = active_pid
     where database = current_database() and plugin = 'pgoutput' and not temporary and exists (select from with_chain)

@@ -64,7 +64,7 @@ def _copied_modules() -> set[str]:
 
 
 def _type_parameter(parameter: TypeVar | ParamSpec | TypeVarTuple) -> partial[Any]:
-    """What makes a copy of the ``T``, ``**P`` or ``*Ts`` in the brackets of a function, class or alias."""
+    """A call that copies the ``T``, ``**P`` or ``*Ts`` in the brackets of a function, class or alias."""
     copy: partial[Any] = partial(type(parameter), parameter.__name__)
     if parameter.has_default():
         copy = partial(copy, default=_as_text(parameter.evaluate_default))

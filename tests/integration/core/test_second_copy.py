@@ -298,7 +298,7 @@ def subscribe(operator, servers, stack, lone):
     def to(publication):
         mirror.execute(
             f"""create subscription feed connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
-                publication {publication} with (create_slot = false, copy_data = false)"""
+                publication {publication} with (origin = none, create_slot = false, copy_data = false)"""
         )
         stack.callback(mirror.execute, "drop subscription feed")
         reading = "select from pg_replication_slots where slot_name = 'feed' and active"
@@ -358,7 +358,40 @@ def test_a_subscriber_to_the_chain_alone_does_not_stand_in_for_a_region(operator
         with pytest.raises(MaybeCommitted, match="no second server"):
             pay(new_writer(operator, timeout=SHORT))
         until("the subscriber has the entry", lambda: audit.execute("table chain").rowcount, 50)
-        assert "audit" not in {each.name for each in receivers_of(eu).receivers}
+        assert [each.is_identified for each in receivers_of(eu).receivers if each.name == "audit"] == [False]
+
+
+def test_regions_count_although_they_read_a_publication_of_another_name(operator, servers, stack):
+    eu = operator.primaries[EU]
+    eu.execute("create publication renamed for all tables")
+    stack.callback(eu.execute, "drop publication renamed")
+    from_eu = f"^from_{servers.ports['5502']}_"
+
+    def read(publication):
+        for node in operator.primaries.keys() - {EU}:
+            db = operator.primaries[node]
+            [(name,)] = db.execute("select subname from pg_subscription where subname ~ %s", [from_eu])
+            db.execute(f"alter subscription {name} set publication {publication} with (refresh = false)")
+        reading = "select from pg_stat_activity where backend_type = 'walsender' and strpos(query, %s) > 0"
+        until("both read it", lambda: eu.execute(reading, [publication]).rowcount == 2, 50)
+
+    read("renamed")
+    stack.callback(read, "everything")
+    assert pay(new_writer(operator))
+
+
+def test_a_subscriber_to_one_of_the_regions_two_publications_is_not_identified(servers, stack, lone, subscribe):
+    lone.execute("create publication entries for table chain")
+    lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
+    lone.execute(
+        f"""create subscription lost connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
+            publication entries, changes with (enabled = false, create_slot = false, slot_name = none)"""
+    )
+    stack.callback(lone.execute, "drop subscription lost")
+    subscribe("entries")
+    reported = "select from pg_stat_replication where application_name = 'feed' and replay_lsn is not null"
+    until("it has reported", lambda: lone.execute(reported).rowcount, 50)
+    assert [each.is_identified for each in receivers_of(lone).receivers] == [False]
 
 
 @pytest.mark.parametrize(
