@@ -12,6 +12,7 @@ import re
 import secrets
 import sys
 import threading
+from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import quote
 
@@ -72,13 +73,18 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
         # A hub gives up a server that does not answer within 30 s, so the cluster starts beside it
         threading.Thread(target=_start_cluster, args=[server], name="pghc", daemon=True).start()
     if PGHC(config=server.config).print_address:
-        server.io_loop.add_callback(_print_address, server)  # by then it has its port
+        _once_listening(server, _print_address)
         # Jupyter would print it, too, and before the server listens
         server.log.addFilter(lambda record: "To access the server" not in str(record.msg))
     if server.open_browser and not server.file_to_run and not server.sock:
         # Jupyter would open and advise a file in a hidden folder, which some browsers cannot read
         server.open_browser, server.no_browser_open_file = False, True
-        server.io_loop.add_callback(_open_browser, server)
+        _once_listening(server, _open_browser)
+
+
+def _once_listening(server: ServerApp, action: Callable[[ServerApp], None]) -> None:
+    """Jupyter binds its port in a callback that it adds after ours. So ours adds the action, behind that."""
+    server.io_loop.add_callback(server.io_loop.add_callback, action, server)
 
 
 def _deliver_lessons(server: ServerApp) -> str | None:

@@ -17,6 +17,11 @@ from tests.helpers.waiting import until
 SETTINGS = """
 c.ServerApp.root_dir = c.FileContentsManager.root_dir = "/"
 c.ServerApp.preferred_dir = c.ContentsManager.preferred_dir = "/usr"
+
+# As on a busy machine, so that an address that is printed too early leads nowhere
+import time, tornado.httpserver
+listen = tornado.httpserver.HTTPServer.listen
+tornado.httpserver.HTTPServer.listen = lambda *arguments: (time.sleep(2), listen(*arguments))
 """
 
 
