@@ -89,6 +89,18 @@ def everywhere(operator, query):
     return rows[0]
 
 
+def leave_out(db, table):
+    """Give the publication `everything` an EXCEPT of this table. Before Postgres 19, only its catalog says so."""
+    if db.info.server_version >= 190_000:
+        db.execute(t"alter publication everything set all tables except (table {table:i})")
+        return
+    db.execute(
+        t"""insert into pg_publication_rel (oid, prpubid, prrelid)
+            select pg_nextoid('pg_publication_rel', 'oid', 'pg_publication_rel_oid_index'), oid, {table}::regclass
+            from pg_publication where pubname = 'everything'"""
+    )
+
+
 def is_unchanged(operator):
     left = """select from pg_attribute where attname = 'added'
               union all select from pg_replication_origin where roname !~ '^pg_'"""

@@ -16,10 +16,10 @@ class Problem(NamedTuple):
 
     The kinds are:
 
-    - server, version: a replica, Postgres before 16 or after 18, ``wal_level``, too few workers, slots or origins
+    - server, version: a replica, Postgres before 16 or after 19, ``wal_level``, too few workers, slots or origins
     - identity, chain: a primary's id, or the table ``chain`` with its key and trigger, is missing or wrong
     - subscription, stopped, slot: a subscription is missing, has a wrong option, does not run, or has lost its slot
-    - publication, unreplicated: a table, an action, rows or columns do not replicate, or a local table does
+    - publication, unreplicated: a table, action, row or column does not replicate, or a local table or sequence does
     - difference: the primaries differ in tables, columns, constraints, indexes, functions, encoding or locale
     - key, foreign-key: a table has no usable replica identity, or a key joins a local table to a replicated one
     - sequence: two primaries generate the same values, or values that are in use

@@ -18,13 +18,17 @@ Connection = psycopg.Connection[Any]
 #: The subscriptions to the chain. There is one for each other primary.
 LINKS = "select srsubid, xmin as since from pg_subscription_rel where srrelid = 'public.chain'::regclass"
 
+#: Whether the publication ``p`` has the chain. One that is FOR ALL TABLES lists only the tables after its EXCEPT.
+HAS_CHAIN = """(
+    puballtables <> ('public.chain'::regclass in (select prrelid from pg_publication_rel where prpubid = p.oid))
+    or 'public'::regnamespace in (select pnnspid from pg_publication_namespace where pnpubid = p.oid))"""
+
 #: A publication counts if this primary subscribes to its name in other regions, or failing that, if it has the chain.
-PUBLICATIONS = """publications as materialized (
+PUBLICATIONS = f"""publications as materialized (
     select * from pg_publication p order by case
         when pubname = any (array(select unnest(subpublications) from pg_subscription join links on srsubid = oid))
             then 1
-        when puballtables or 'public.chain'::regclass in (select prrelid from pg_publication_rel where prpubid = p.oid)
-            or 'public'::regnamespace in (select pnnspid from pg_publication_namespace where pnpubid = p.oid) then 2
+        when {HAS_CHAIN} then 2
         end
     fetch first row with ties)"""
 
@@ -88,8 +92,8 @@ def leave_notes(primaries: Mapping[str, Connection], tool: str | None = None) ->
     for node_id, db in primaries.items():
         versions = tuple(table.version for table in received[node_id] if table.name in everywhere)
         note = Note(tool or read_note(db).tool, tuple(primaries), versions)
-        comment = sql.SQL("comment on column public.chain.node_id is {}").format(_NOTE + json.dumps(note._asdict()))
-        _run(db, comment.as_string(db))
+        comment = _NOTE + json.dumps(note._asdict())
+        _run(db, sql.as_string(t"comment on column public.chain.node_id is {comment}", db))
 
 
 def received_tables(db: Connection) -> list[ReceivedTable]:

@@ -35,7 +35,7 @@ from pghc.core import (
 from pghc.core.setup import change, check
 from tests.helpers import ROOT, recipes
 from tests.helpers.ordered import end
-from tests.helpers.own_servers import AP, EU, US, everywhere, is_unchanged
+from tests.helpers.own_servers import AP, EU, US, everywhere, is_unchanged, leave_out
 from tests.helpers.waiting import until
 
 
@@ -139,6 +139,19 @@ def test_comments_may_surround_the_begin_and_commit_of_a_migration(operator):
     assert change_schema(operator.primaries, texts)
     comments = "select obj_description('account'::regclass), col_description('account'::regclass, 1)"
     assert operator.run(EU, comments) == [("first", "; commit; -- text")]
+
+
+@pytest.mark.parametrize(("table", "cause"), [("account", "is in no publication"), ("chain", "no publication sends")])
+def test_a_write_to_a_table_after_except_is_refused_and_the_other_regions_continue(operator, table, cause):
+    before = everywhere(operator, "select * from account order by id")
+    leave_out(operator.primaries[US], table)
+    try:
+        with pytest.raises(SetupError, match=cause):
+            operator.run(US, "update account set balance = balance + 1")
+        operator.run(EU, "select")
+    finally:
+        operator.primaries[US].execute("drop publication everything; create publication everything for all tables")
+    assert everywhere(operator, "select * from account order by id") == before
 
 
 def test_the_check_names_a_newer_postgres_and_still_checks_it(operator, monkeypatch):

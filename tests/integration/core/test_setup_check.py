@@ -27,6 +27,7 @@ from pghc.host.programs.servers import find_tools
 from tests.helpers import ROOT
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.clusters import free_ports
+from tests.helpers.own_servers import leave_out
 from tests.helpers.waiting import eventually, until
 
 US, EU, AP = NODES = "us-east", "eu-west", "ap-south"
@@ -39,6 +40,8 @@ shared_buffers = 32MB
 autovacuum = off
 scram_iterations = 1  # the tests log in thousands of times
 wal_retrieve_retry_interval = 100ms
+wal_receiver_status_interval = 1s
+wal_writer_delay = 20ms
 max_logical_replication_workers = 8
 max_worker_processes = 12
 """
@@ -522,6 +525,41 @@ def test_the_check_names_a_problem_and_its_repair_works(mesh, name):
     mesh.repair(mesh.check())  # a table that a repair has added must be subscribed to
     mesh.passes()
     mesh.replicates(case.write, case.table)
+
+
+@pytest.mark.parametrize(
+    ("publication", "kinds", "words"),
+    [
+        ("all tables except (table account, cache)", ["publication"], "leaves out public.account by EXCEPT"),
+        ("all tables except (table chain, cache)", ["publication"], "leaves out public.chain by EXCEPT"),
+        ("all tables except (table cache), all sequences", ["publication", "subscription"], "has ALL SEQUENCES"),
+    ],
+)
+def test_an_unsafe_publication_of_postgres_19_is_named_and_its_repair_keeps_a_local_table_out(
+    mesh, publication, kinds, words
+):
+    if mesh.server.version < 19:
+        pytest.skip("it needs Postgres 19, which POSTGRES_BIN can name")
+    mesh.begin(f"{ACCOUNT}; create table cache (id serial primary key)", f"for {publication}")
+    local = ["cache", "cache_id_seq"]
+    report = mesh.check(local=local)
+    assert found(report) >= on_all(*kinds), report
+    assert words in str(report)
+    mesh.repair(report)
+    mesh.repair(mesh.check(local=local))
+    mesh.passes(local=local)
+    mesh.replicates("insert into cache default values; insert into account values (1, 1)", "account")
+    assert mesh.rows(EU, "select from cache") == []
+
+
+def test_an_exception_to_all_tables_is_named_unless_it_is_local(mesh):
+    """Before Postgres 19, only a change of the catalog makes one."""
+    mesh.begin()
+    mesh.passes()
+    leave_out(mesh.db[EU], "account")
+    assert found(mesh.check()) == at_eu("publication")
+    assert "leaves out public.account by EXCEPT" in str(mesh.check())
+    assert "EXCEPT" not in str(mesh.check(local=["account"]))
 
 
 def test_the_example_of_the_manual_prints_what_the_page_says(mesh):
