@@ -6,7 +6,7 @@ FROM $BASE
 # Postgres needs a name for its user, which nss_wrapper gives to an unknown uid.
 RUN mkdir -p /usr/share/man/man1 \
  && apt-get update -qq \
- && apt-get install -y -qq --no-install-recommends ca-certificates default-jre-headless libnss-wrapper python3-venv tini >/dev/null \
+ && apt-get install -y -qq --no-install-recommends ca-certificates libnss-wrapper openjdk-25-jre-headless python3-venv tini >/dev/null \
  && apt-get clean \
  && rm -rf /var/lib/apt/lists/*
 ENV PATH=/opt/lab/bin:/opt/postgres/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin LANG=C.UTF-8 SHELL=/bin/bash

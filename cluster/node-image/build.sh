@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Build a kind node image for a machine that reaches no container registry, and print its name. Kubernetes comes from conda-forge and
 # the system from Debian. etcd and CoreDNS are compiled, because conda-forge's are too old for kubeadm.
-# Needs root, a Docker engine, Go >= 1.26 and Debian's gcc. Build files: $PGHC_CACHE, outside the tree.
+# Needs root, a Docker engine, Go 1.27 and Debian's gcc. Build files: $PGHC_CACHE, outside the tree.
 # `build.sh --programs kind kubectl` only fetches the named programs from conda-forge, which needs none of these. kubectl-1.N is another version.
 . "$(dirname "$0")/../surroundings.sh"
 need_tools "$@"
@@ -11,7 +11,7 @@ root=$(cd "$here/../.." && pwd)
 cache=$PGHC_CACHE/node-image
 bin=$cache/bin
 
-# Kubernetes 1.34 on purpose: from 1.35 on the kubelet refuses machines with cgroup v1
+# The newest Kubernetes of conda-forge
 kubernetes=1.34.3
 # The tags that kubeadm 1.34 asks for. modules/ locks the code of etcd and CoreDNS
 etcd=3.6.5-0

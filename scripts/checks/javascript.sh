@@ -2,16 +2,16 @@
 # Usage: scripts/checks/javascript.sh [--write]
 #
 # Checks the format of the live page's JavaScript and CSS, and lints them, with Biome. --write repairs what it can.
-# This needs Node.js with npm, which fetches Biome into its own cache. Users of PGHC need neither.
+# This needs Node.js 26, which is fetched from conda-forge if yours is older. Its npm fetches Biome. Users of PGHC need neither.
 set -eu
 cd "$(dirname "$0")/../.."
-version=2.6.13
-if ! command -v npm >/dev/null; then
-    echo "The JavaScript was not checked, because npm is missing. Install Node.js (on Debian: apt install npm)." >&2
-    if [ -n "${CI:-}" ]; then exit 2; fi
-    exit 0
+node=26
+biome=2.6.13
+if ! command -v npm >/dev/null || ! node -e "process.exit(parseInt(process.versions.node) >= $node ? 0 : 1)" 2>/dev/null; then
+    scripts/install/venv.sh run
+    PATH=$(.venv/bin/python -m pghc.host.programs.conda Node.js "nodejs=$node"):$PATH
 fi
-exec npm exec --yes --ignore-scripts --package "@biomejs/biome@$version" -- \
+exec npm exec --yes --ignore-scripts --package "@biomejs/biome@$biome" -- \
     biome check --config-path .ci/biome.jsonc --error-on-warnings "$@" \
     pghc/lab/live/static/*.js pghc/lab/live/static/*.css pghc/lab/live/static/*.json \
     pghc/course/jupyter/config/labextensions/*/*.js docs/_static/*.js

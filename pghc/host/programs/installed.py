@@ -15,7 +15,7 @@ from pghc.host import processes
 from pghc.host.environments import environment
 
 OLDEST_POSTGRES = 16  # subscriptions have "origin" since then
-OLDEST_JAVA = 11
+OLDEST_JAVA = 25
 
 HOMEBREW = ("/opt/homebrew", "/usr/local", "/home/linuxbrew/.linuxbrew")
 
@@ -50,7 +50,7 @@ def find_postgres(version: int, uid: int | None) -> Path | None:
 
 
 def find_java(uid: int | None) -> Path | None:
-    """A ``java`` that is new enough for ZooKeeper and that user ``uid`` can run."""
+    """A ``java`` of version `OLDEST_JAVA` or later that user ``uid`` can run."""
     for java in _programs("java", _java_directories()):
         said = output([java, *SMALL_JAVA, "-version"], uid)
         if _number_after('version "', said) >= OLDEST_JAVA:

@@ -29,7 +29,7 @@ NOBODY = 65534
 #: What is fetched from conda-forge, by the program's name.
 SPECS = {
     "Postgres": [f"postgresql={POSTGRES_VERSION}"],
-    "Java": ["openjdk=25"],
+    "Java": [f"openjdk={installed.OLDEST_JAVA}"],
 }
 
 #: After conda-forge has failed, the packages from PyPI serve this long before it is asked again.

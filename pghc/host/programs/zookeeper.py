@@ -20,12 +20,12 @@ from pghc.host.environments import NETWORK, environment
 
 #: What a ZooKeeper server needs: Maven coordinates, and the SHA-256 of the jar.
 JARS = {
-    "org.slf4j:slf4j-api:2.0.13": "e7c2a48e8515ba1f49fa637d57b4e2f590b3f5bd97407ac699c3aa5efb1204a9",
-    "org.slf4j:slf4j-simple:2.0.13": "3153fe1d689cffb94f1530b58470c306685ba68844de8857116e3b6ebb81d9f7",
-    "io.dropwizard.metrics:metrics-core:4.1.12.1": "cec34936faa625039f4e46123eccaa10a9eb9d9a40c6075830cd81330e259cf9",
-    "org.xerial.snappy:snappy-java:1.1.10.5": "0f3f1857ed33116583f480b4df5c0218836c47bfbc9c6221c0d73f356decf37b",
-    "org.apache.zookeeper:zookeeper-jute:3.9.6": "74f9cb1e4ba899ecc4b816201b4afd1c63c256705bd9176393fac4071597c75f",
-    "org.apache.zookeeper:zookeeper:3.9.6": "09bdf93be7c0b5b7cd9fe51bee6abe424796cd5aaf75cf0c10bbd6f1273562ee",
+    "org.slf4j:slf4j-api:2.0.20": "7e1446499b359675d8aabe6af2de86b85e72ae8a2a932c0b40d0e5ba57097439",
+    "org.slf4j:slf4j-simple:2.0.20": "8e701404786a4f87219d39d4853c86dfe4e86ae99376a39749df6c08e75022e0",
+    "io.dropwizard.metrics:metrics-core:4.2.40": "401a3e1bbd64d7a652344b293a8d83b7e31f51df4dd2328190024fcbdf65583d",
+    "org.xerial.snappy:snappy-java:1.1.10.13": "4294712aff08eabe2c077a89c6c5b61421ab42f8a5ab367b7cc0ef27aa0c84e1",
+    "org.apache.zookeeper:zookeeper-jute:3.10.0": "259993a72bf784ac62b504a30088e8f1fadc26003fd1be7dc83effce662b5d12",
+    "org.apache.zookeeper:zookeeper:3.10.0": "2af778e1a39308e975b8425b29c8263c4d096f20c6f876ae60335920f8f76bd5",
 }
 
 DEBIAN_PACKAGES = ("libslf4j-java", "libdropwizard-metrics-java", "libsnappy-java", "libzookeeper-java")
@@ -39,7 +39,7 @@ CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 
 DOWNLOAD_SECONDS = 600
 
-#: An installed ZooKeeper of this version or a later one comes before a download.
+#: An installed ZooKeeper of this version or a later one comes before a download. Debian 12 has 3.8.
 _OLDEST = (3, 8)
 
 

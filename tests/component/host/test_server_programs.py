@@ -77,7 +77,7 @@ def test_installed_programs_serve_also_behind_unsuitable_ones(forge: CondaForge,
     postgres(tmp_path / "first", "15.4 (Debian 15.4-1)")
     java(tmp_path / "first", "1.8.0_392")
     postgres(tmp_path / "second", "18.1")
-    java(tmp_path / "second", "21.0.2")
+    java(tmp_path / "second", "25.0.2")
     found = find_tools(print)
     assert found.postgres == tmp_path / "second"
     assert found.java == tmp_path / "second/java"
@@ -85,11 +85,19 @@ def test_installed_programs_serve_also_behind_unsuitable_ones(forge: CondaForge,
     assert forge.asked == []
 
 
+@pytest.mark.parametrize("version", ["17.0.15", "24"])
+def test_a_java_before_25_is_replaced_by_a_fetched_one(forge: CondaForge, tmp_path: Path, version: str) -> None:
+    postgres(tmp_path / "first", "18.1")
+    java(tmp_path / "first", version)
+    assert find_tools(print).java.is_relative_to(tmp_path / "cache")
+    assert forge.asked == ["Java"]
+
+
 def test_no_program_is_taken_from_the_current_directory(
     forge: CondaForge, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     here = postgres(tmp_path / "downloads", "18.1")
-    java(here, "21.0.2")
+    java(here, "25.0.2")
     monkeypatch.chdir(here)
     monkeypatch.setenv("PATH", ":.")  # an empty entry means this directory, too
     find_tools(print)

@@ -64,7 +64,7 @@ def refuse_new_files(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_jars_are_fetched_once(cache: Path, maven: Maven) -> None:
     said: list[str] = []
     found = find_jars(said.append)
-    assert found[-1].name == "zookeeper-3.9.6.jar"
+    assert found[-1].name == "zookeeper-3.10.0.jar"
     assert all(jar.is_relative_to(cache) for jar in found)
     assert find_jars(said.append) == found
     assert maven.asked == list(zookeeper.JARS)
