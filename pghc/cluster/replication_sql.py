@@ -19,17 +19,17 @@ WORKERS = f"""(select w.pid, s.subname from pg_stat_subscription w join {SUBSCRI
 
 def create_physical_slot_sql(name: str) -> str:
     """A slot for a replica. It keeps the write-ahead log from now on."""
-    return f"select pg_create_physical_replication_slot({sql.quote(name)}, true)"
+    return sql.as_string(t"select pg_create_physical_replication_slot({name}, true)")
 
 
 def create_logical_slot_sql(name: str) -> str:
     """A slot for a subscription. It waits for each open transaction that has written, in any database of the server."""
-    return f"select pg_create_logical_replication_slot({sql.quote(name)}, 'pgoutput')"
+    return sql.as_string(t"select pg_create_logical_replication_slot({name}, 'pgoutput')")
 
 
 def copy_logical_slot_sql(original: str, name: str) -> str:
     """A slot for a subscription, at the position of ``original``."""
-    return f"select pg_copy_logical_replication_slot({sql.quote(original)}, {sql.quote(name)})"
+    return sql.as_string(t"select pg_copy_logical_replication_slot({original}, {name})")
 
 
 def create_subscription_sql(name: str, conninfo: str, publication: str, slot: str, *more_options: str) -> str:
@@ -44,17 +44,17 @@ def create_subscription_sql(name: str, conninfo: str, publication: str, slot: st
 
 
 def enable_subscription(connection: psycopg.Connection[Any], name: str) -> None:
-    connection.execute(sql.SQL("alter subscription {} enable").format(sql.Identifier(name)))
+    connection.execute(t"alter subscription {name:i} enable")
 
 
 def disable_subscription(connection: psycopg.Connection[Any], name: str) -> None:
     """Disable a subscription. A worker that waits in a trigger or dials does not notice that, and keeps running."""
-    connection.execute(sql.SQL("alter subscription {} disable").format(sql.Identifier(name)))
+    connection.execute(t"alter subscription {name:i} disable")
 
 
 def drop_subscription(connection: psycopg.Connection[Any], name: str) -> None:
     """Drop a subscription if it exists, but not its slot on the publisher."""
     if connection.execute(f"select true from {SUBSCRIPTIONS} s where subname = %s".encode(), [name]).fetchone():
         disable_subscription(connection, name)
-        connection.execute(sql.SQL("alter subscription {} set (slot_name = none)").format(sql.Identifier(name)))
-        connection.execute(sql.SQL("drop subscription {}").format(sql.Identifier(name)))
+        connection.execute(t"alter subscription {name:i} set (slot_name = none)")
+        connection.execute(t"drop subscription {name:i}")

@@ -28,7 +28,6 @@ import psycopg
 from kazoo.client import KazooClient
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.security import make_digest_acl
-from psycopg import sql
 
 from pghc.app.zookeeper.client import connect as connect_to_zookeeper
 from pghc.app.zookeeper.client import create_if_missing
@@ -38,6 +37,7 @@ from pghc.cluster.databases import arrival, lifecycle
 from pghc.cluster.databases.arrival import Arrival
 from pghc.cluster.databases.contents import other_differences, table_rows
 from pghc.cluster.interface import Backend
+from pghc.cluster.replication_sql import enable_subscription
 from pghc.core import BatchWriter, Sequencer, Writer
 from pghc.errors import BadInput, ClusterError, PghcError, Unavailable
 from pghc.host import script_output
@@ -417,7 +417,7 @@ class Database:
             name = lifecycle.subscription(source)
             with self._counting:
                 if enabled.get(name) is False and not self._holds[source, target]:
-                    connection.execute(sql.SQL("alter subscription {} enable").format(sql.Identifier(name)))
+                    enable_subscription(connection, name)
 
     @contextmanager
     def open_primaries(self) -> Iterator[dict[str, Connection]]:

@@ -15,7 +15,6 @@ from collections.abc import Callable, Sequence
 from uuid import UUID
 
 import psycopg
-from psycopg import sql
 
 from pghc.app.arguments import remaining
 from pghc.app.direct_connections import open_postgres
@@ -213,7 +212,7 @@ class _CursorListener:
     def _listen(self) -> None:
         node = self._store.node
         with open_postgres(self._store.options(node)) as connection:
-            connection.execute(sql.SQL("listen {}").format(sql.Identifier(CHANNEL)))
+            connection.execute(t"listen {CHANNEL:i}")
             while not self._stop.is_set() and node == self._store.node:
                 # The notification itself is not trusted, as every client can send one
                 asked = time.monotonic()

@@ -8,8 +8,7 @@ from importlib.util import find_spec, module_from_spec
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Protocol, cast, runtime_checkable
-
-from uuid_utils import uuid7
+from uuid import uuid7
 
 from pghc.app.writers.base import Appender, Base, Step, no_step, require_parts
 from pghc.app.writers.batching import Batches

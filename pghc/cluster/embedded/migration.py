@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
+from psycopg import sql
+
 from pghc.app.fold import Cursor
 from pghc.app.postgres.reader import Primary
 from pghc.app.postgres.store import Store
@@ -32,8 +34,10 @@ from pghc.topology import Topology, View
 BATCH, DUMP, ARRIVE = 5_000, 600.0, 120.0
 
 #: The chain's table has been the same in every format, and so have these two columns of ``pghc.request``.
-_COPY = """copy (select c.*, min(r.request_id::text) from public.chain c left join pghc.request r using (zk_id)
-                 group by c.zk_id order by c.zk_id) to '{}'"""
+_ENTRIES = (
+    t"select c.*, min(r.request_id::text) from public.chain c left join pghc.request r using (zk_id) "
+    t"group by c.zk_id order by c.zk_id"
+)
 
 
 @dataclass(frozen=True)
@@ -148,9 +152,8 @@ def _dump(data: Path, target: Path, tools: Tools) -> Path:
 
     Postgres' single-user mode listens nowhere, replicates nothing and ends with its input, so also with this process.
     """
-    quoted = str(target).replace("'", "''")
     command: list[str | Path] = [tools.postgres / "postgres", "--single", "-c", "exit_on_error=on", "-D", data, "pghc"]
-    statement = " ".join(_COPY.format(quoted).split())  # a line's end would end it
+    statement = sql.as_string(t"copy ({_ENTRIES:q}) to {str(target)}")  # on one line, because a line's end would end it
     environment = {"LC_ALL": "C", "PATH": os.defpath}
     done = processes.run(command, DUMP, environment, cwd=data, uid=tools.uid, stdin=f"{statement}\n")
     if done.returncode:

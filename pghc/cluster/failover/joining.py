@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import psycopg
-from psycopg import sql
 
 from pghc.app.fold import fold
 from pghc.app.postgres.store import Store
@@ -207,7 +206,7 @@ def _read_from(view: View, replica: str, term: Term) -> None:
     source = f"service={view.topology.region(view.region).primary} fallback_application_name=term_{term.epoch}"
     with suppress(ClusterError), connected(view, replica) as connection:
         if value(connection, "select pg_is_in_recovery() and current_setting('primary_conninfo') <> %s", source):
-            connection.execute(sql.SQL("alter system set primary_conninfo = {}").format(source))
+            connection.execute(t"alter system set primary_conninfo = {source:l}")
             connection.execute("select pg_reload_conf()")
 
 

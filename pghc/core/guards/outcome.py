@@ -68,7 +68,7 @@ class CommitProgress:
         try:
             yield
         except BaseException as error:
-            if not db.closed or not _is_from_psycopg(error):
+            if not db.closed or not isinstance(error, psycopg.Error | psycopg.Rollback):
                 raise  # the server has rolled back, or the exception is the user's own
             if self.number is None:
                 raise self._never_began(error) from error
@@ -81,13 +81,3 @@ class CommitProgress:
         self.stalls.report_if_overdue(self)
         what = f"{self.node_id}: {redacted(error)}"
         return NotCommitted(f"{what}. {self.stalls.explanation()}Nothing was committed. Retry later.")
-
-
-def _is_from_psycopg(error: BaseException) -> bool:
-    """Whether psycopg raised the error, or a library wrapped psycopg's in a class of the same standard name."""
-    cause = error.__cause__
-    if isinstance(cause, psycopg.Error):
-        standard_names = {base.__name__ for base in type(cause).__mro__}
-        if type(error).__name__ in standard_names:
-            return type(error) is not Exception
-    return isinstance(error, psycopg.Error | psycopg.Rollback)

@@ -180,5 +180,5 @@ def _statements_to_restore(db: Connection) -> str:
     """SQL that gives an untouched session the settings that the writer has made in it so far."""
     calls = []
     for name, value in query(db, SETTINGS, prepare=False):
-        calls.append(sql.SQL("pg_catalog.set_config({}, {}, false)").format(name, value).as_string(db))
+        calls.append(sql.as_string(t"pg_catalog.set_config({name}, {value}, false)", db))
     return f"reset session authorization; set role none; reset all; select {', '.join(calls)}"

@@ -181,7 +181,7 @@ class _Transfer:
         for region in self._changes:
             verb = "commit" if self.decision == "commit" else "rollback"
             with suppress(errors.UndefinedObject):  # it has voted no, or a recovery was faster
-                self._db[region].execute(sql.SQL("{} prepared {}").format(sql.SQL(verb), self.id))
+                self._db[region].execute(t"{sql.SQL(verb):q} prepared {self.id:l}")
             yield f"The coordinator sends “{verb} prepared” to {region}."
 
     def _prepare(self, region: str, change: int) -> bool:
@@ -192,7 +192,7 @@ class _Transfer:
         except errors.CheckViolation:
             connection.execute("rollback")
             return False
-        connection.execute(sql.SQL("prepare transaction {}").format(self.id))
+        connection.execute(t"prepare transaction {self.id:l}")
         return True
 
     def _decide(self, proposal: str) -> str:

@@ -9,7 +9,6 @@ from importlib.resources import files
 from typing import Any
 
 import psycopg
-from psycopg import sql
 
 from pghc.errors import ClusterError
 from pghc.explore.postgres.catalog import Catalog
@@ -57,10 +56,9 @@ class Scratch:
         self.password = secrets.token_urlsafe()
         self.settings: dict[str, str] = {}
         with self.connect("postgres") as admin:
-            create = sql.SQL("create role {} login password {}")
-            admin.execute(create.format(sql.Identifier(OWNER), sql.Literal(self.password)))
-            admin.execute(f"create role {UNDOER} bypassrls in role {OWNER}, pg_read_all_data, pg_write_all_data")
-            admin.execute(f"create database {SCHEMA} owner {OWNER} strategy file_copy")
+            admin.execute(t"create role {OWNER:i} login password {self.password:l}")
+            admin.execute(t"create role {UNDOER:i} bypassrls in role {OWNER:i}, pg_read_all_data, pg_write_all_data")
+            admin.execute(t"create database {SCHEMA:i} owner {OWNER:i} strategy file_copy")
 
     def load(self, schema: Sequence[scripts.Script]) -> None:
         """Run the user's schema. Raises `BadInput`."""
@@ -84,13 +82,10 @@ class Scratch:
 
     def copy(self, name: str, owners_settings: Mapping[str, str]) -> None:
         """Make a database with the first rows. ``owners_settings``: those that only a superuser can give."""
-        database = sql.Identifier(name)
         with self.connect("postgres") as admin:
-            create = sql.SQL(f"create database {{}} template {TEMPLATE} owner {OWNER} strategy file_copy")
-            admin.execute(create.format(database))
+            admin.execute(t"create database {name:i} template {TEMPLATE:i} owner {OWNER:i} strategy file_copy")
             for setting, value in owners_settings.items():
-                alter = sql.SQL(f"alter role {OWNER} in database {{}} set {{}} = {{}}")
-                admin.execute(alter.format(database, sql.Identifier(setting), value))
+                admin.execute(t"alter role {OWNER:i} in database {name:i} set {setting:i} = {value:l}")
 
     def connect(self, database: str) -> BoundedConnection:
         """A connection of the superuser."""

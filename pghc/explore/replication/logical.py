@@ -6,7 +6,6 @@ from contextlib import contextmanager, suppress
 from itertools import permutations
 
 import psycopg
-from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pghc.errors import ClusterError
@@ -19,10 +18,6 @@ from pghc.host.scratch_postgres import NAME, PATIENCE_SECONDS, ScratchServer, Se
 
 #: The source and the target of each link.
 _LINKS = tuple(permutations(range(len(REGIONS)), 2))
-_SUBSCRIBE = sql.SQL(
-    """create subscription {} connection {} publication explore with (origin = none, create_slot = false,
-       copy_data = false, streaming = off, disable_on_error = true)"""
-)
 _TAKEN = re.compile(r"conflict=|duplicate|unique")
 _KEY = re.compile(r"Key (\(.*?\)=\(.*?\))(?=; | conflicts)")
 
@@ -36,10 +31,13 @@ def linked(server: ScratchServer, regions: Sequence[ScratchDatabase]) -> Iterato
     for source, target in _LINKS:
         options = server.conninfo(regions[source].name)
         address = make_conninfo(**{name: options[name] for name in ("host", "port", "dbname", "user", "password")})
-        regions[target].admin.execute(_SUBSCRIBE.format(sql.Identifier(_name(source, target)), address))
+        regions[target].admin.execute(
+            t"create subscription {_name(source, target):i} connection {address:l} publication explore "
+            t"with (origin = none, create_slot = false, copy_data = false, streaming = off, disable_on_error = true)"
+        )
     yield Subscriptions(server, regions)
     for source, target in _LINKS:  # this also ends the worker, and drops the slot
-        regions[target].admin.execute(sql.SQL("drop subscription {}").format(sql.Identifier(_name(source, target))))
+        regions[target].admin.execute(t"drop subscription {_name(source, target):i}")
 
 
 class Subscriptions:
@@ -104,7 +102,7 @@ def _skip_all(database: ScratchDatabase, link: str) -> None:
     for _ in polls(PATIENCE_SECONDS, 0.001):
         with suppress(psycopg.errors.ObjectInUse):  # until the worker has ended
             if database.admin.execute(advance, [link]).rowcount:
-                database.admin.execute(sql.SQL("alter subscription {} enable").format(sql.Identifier(link)))
+                database.admin.execute(t"alter subscription {link:i} enable")
                 return
     raise ClusterError(f"a link of {NAME} did not stop", "Try again.")
 

@@ -11,6 +11,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
+from psycopg import sql
+
 from pghc.host.sql import errors, rules
 from pghc.host.sql.psql import Psql, Stopped, ignore_errors_of, started
 from pghc.host.sql.scripts import CONNECT, Script
@@ -63,7 +65,7 @@ class PsqlSession:
         self.psql = psql
         self.server = server
         self._role = role
-        self._quoted_role = '"{}"'.format(role.replace('"', '""'))
+        self._quoted_role = sql.as_string(t"{role:i}")
         self._as_role = f"set session authorization {self._quoted_role};"
         self._keep_roles = keep_roles
 

@@ -19,7 +19,7 @@ from kazoo.protocol.serialization import Sync
 from psycopg.types.string import TextLoader
 
 from pghc.cluster.faults.injection import Faults
-from pghc.core import NotCommitted, Sequencer, SetupError, forget_numbers, restore_zookeeper
+from pghc.core import Sequencer, SetupError, forget_numbers, restore_zookeeper
 from pghc.host.programs.servers import find_tools
 from pghc.lab.database import Database
 from tests.helpers import ROOT, recipes
@@ -269,20 +269,6 @@ def test_the_adapters_of_a_block_reach_neither_the_writer_nor_the_next_block(db,
         assert connection.execute("select 1, false").fetchone() == ("1", "f")
     with writer.transaction() as connection:
         assert connection.execute("select 1, false").fetchone() == (1, False)
-
-
-@pytest.mark.parametrize(("name", "is_a_fault"), [("OperationalError", True), ("OutOfStock", False)])
-def test_a_lost_connection_is_reported_through_a_wrapper_of_the_same_name(db, writer_class, name, is_a_fault):
-    wrapper = type(name, (Exception,), {})
-
-    def lose(connection):
-        try:
-            connection.execute("select pg_terminate_backend(pg_backend_pid())")
-        except psycopg.OperationalError as error:
-            raise wrapper from error
-
-    with pytest.raises(NotCommitted if is_a_fault else wrapper), db.writer(US).transaction() as connection:
-        lose(connection)
 
 
 def test_a_connection_in_a_transaction_is_refused(db, writer_class):

@@ -287,10 +287,9 @@ def test_wrong_names_are_refused(db):
 
 def test_the_next_use_drops_the_database_of_a_killed_process_but_not_of_a_living_one(cluster):
     program = """
-import os, socket, sys
+import os, sys
 from pghc.cluster.backends import open_backend
 from pghc.lab.database import Database
-socket.gethostname = lambda: "name-in-another-network"
 os.getpid = os.getppid  # as if a running process had got the id of this one
 db = Database(open_backend("embedded", sys.argv[1]))
 with db.hold("us-east"), db.writer("us-east").transaction():

@@ -2,8 +2,6 @@
 
 import re
 
-from psycopg import sql
-
 from pghc.explore.executors.application import observation
 from pghc.explore.executors.application.commands import Application
 from pghc.explore.postgres.template import OWNER, SCHEMA, UNDOER, Scratch
@@ -55,7 +53,7 @@ def prepare(application: Application, scratch: Scratch, progress: Progress) -> N
         observation.end_connections(admin)
         admin.execute(f"alter role {OWNER} nosuperuser")
         for (role,) in admin.execute(_ROLES).fetchall():
-            admin.execute(sql.SQL(f"grant {{}} to {OWNER}").format(sql.Identifier(role)))
+            admin.execute(t"grant {role:i} to {OWNER:i}")
 
 
 def _check_tables(application: Application, scratch: Scratch, step: str) -> None:

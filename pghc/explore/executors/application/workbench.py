@@ -15,7 +15,6 @@ from itertools import chain
 from pathlib import Path
 
 import psycopg
-from psycopg import sql
 
 from pghc.errors import BadInput, ClusterError
 from pghc.explore.executors.application import observation
@@ -70,7 +69,7 @@ def _check_contrib(scratch: Scratch) -> None:
     with scratch.connect("postgres") as admin:
         for module in (observation.LOG_SETTINGS["session_preload_libraries"], "pg_walinspect"):
             try:
-                admin.execute(sql.SQL("load {}").format(module))
+                admin.execute(t"load {module:l}")
             except psycopg.errors.UndefinedFile as error:
                 what = f"the Postgres in {scratch.server.programs} lacks the module {module}, so nothing was judged"
                 package = f"postgresql{admin.info.server_version // 10_000}-contrib"
@@ -84,13 +83,12 @@ def _give_settings(scratch: Scratch) -> None:
     """
     with scratch.connect("postgres") as admin:
         for name, value in observation.LOG_SETTINGS.items():
-            admin.execute(sql.SQL(f"alter database {SCHEMA} set {name} = {{}}").format(value))
+            admin.execute(t"alter database {SCHEMA:i} set {name:i} = {value:l}")
         for name, value in scratch.settings.items():
             if name not in observation.LOG_SETTINGS:
                 with admin.transaction():
                     admin.execute("select set_config(%s, %s, true)", [name, value])
-                    alter = sql.SQL(f"alter role {OWNER} in database {SCHEMA} set {{}} from current")
-                    admin.execute(alter.format(sql.Identifier(name)))
+                    admin.execute(t"alter role {OWNER:i} in database {SCHEMA:i} set {name:i} from current")
 
 
 class ApplicationExecutor:

@@ -5,12 +5,11 @@ import json
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
-from uuid import UUID
+from uuid import UUID, uuid7
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from uuid_utils import uuid7
 
 from pghc.app.histories.checker import check_history
 from pghc.app.histories.history import Recorder, read_history
@@ -173,7 +172,7 @@ def test_another_chain_begins_with_nothing_held_against_it_and_the_old_one_is_no
 
 def test_a_request_id_says_when_its_client_made_it_and_another_kind_says_nothing() -> None:
     made = uuid7()
-    assert taken_at(UUID(str(made))) == made.timestamp
+    assert taken_at(made) == made.time
     assert taken_at(UUID("5e0c8f6e-52d4-4f6c-8d3c-111111111111")) is None
     assert taken_at(None) is None
 
