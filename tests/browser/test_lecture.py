@@ -25,7 +25,7 @@ from tests.helpers.browsing import SECONDS, opened, part, serving
 from tests.helpers.git import git, lacks
 from tests.helpers.lecturing import Lecture, events_in, recorded
 from tests.helpers.playing import Played, play
-from tests.helpers.release import RELEASED
+from tests.helpers.release import VERSION_0_7
 
 FORKED = "Each region counts alone, so the chain has forked"
 
@@ -207,8 +207,10 @@ def test_the_replay_of_a_long_run_shows_only_states_that_existed(
     assert int(re.findall(r"peak ([\d,]+)", tab.inner_text(".curves"))[0].replace(",", "")) <= per_second + 2
 
 
-def test_a_long_run_that_the_last_release_has_saved_shows_only_states_that_existed(tab: Page, tmp_path: Path) -> None:
-    (code := tmp_path / "stream.py").write_bytes(git("show", f"{RELEASED}:pghc/live/stream.py") or lacks(RELEASED))
+def test_a_long_run_that_version_0_7_has_saved_shows_only_states_that_existed(tab: Page, tmp_path: Path) -> None:
+    (code := tmp_path / "stream.py").write_bytes(
+        git("show", f"{VERSION_0_7}:pghc/live/stream.py") or lacks(VERSION_0_7)
+    )
     lecture = Lecture(runpy.run_path(str(code))["Stream"](), tmp_path)
     lecture.long_run(360, 2)
     lines, live = recorded("causal-none")

@@ -1,4 +1,4 @@
-"""Run by version 0.7.0: make a cluster in DIRECTORY with a chain, a history and a recording, and keep it running.
+"""Run by the last release: make a cluster in DIRECTORY with a chain, a history and a recording, and keep it running.
 
 ``python format_5.py DIRECTORY`` prints what it made as JSON. It and its cluster end when its input ends.
 """
@@ -11,12 +11,12 @@ from contextlib import closing
 from pathlib import Path
 from uuid import uuid4
 
-from pghc.cluster import replacing
-from pghc.cluster.local.embedded import Embedded
-from pghc.live import show
-from pghc.plumbing.reader import Reader
-from pghc.workload.runs import run
-from pghc.writers import open_writer
+from pghc.app.postgres.reader import Reader
+from pghc.app.writers.choosing import open_writer
+from pghc.cluster.embedded.backend import Embedded
+from pghc.cluster.interface import replacing
+from pghc.lab.live import show
+from pghc.lab.runs.runner import run
 
 directory = Path(sys.argv[1])
 backend = Embedded(directory / "cluster", owner=True)

@@ -10,7 +10,7 @@ import pytest
 from pghc.core import install, verify
 from pghc.lab.database import Database
 from tests.helpers import ROOT
-from tests.helpers.release import RELEASED, environment
+from tests.helpers.release import RELEASED, VERSION_0_7, environment
 
 ACCOUNT = """
 create table account (id int primary key, balance int check (balance >= 0));
@@ -33,7 +33,7 @@ def shop(tree, db):
     return int(done.stdout)
 
 
-@pytest.mark.parametrize("release", [RELEASED, "997a494"], ids=["with ids", "without ids"])
+@pytest.mark.parametrize("release", [RELEASED, VERSION_0_7, "997a494"], ids=["with a note", "with ids", "without ids"])
 def test_the_chain_goes_on_before_and_after_the_tables_are_installed_again(cluster, files_of, release):
     released = files_of(release)
     with Database(cluster, (released / "pghc/core/schema.sql").read_text() + ACCOUNT) as db:

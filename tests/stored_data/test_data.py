@@ -1,4 +1,4 @@
-"""A cluster, a history and a recording of version 0.7.0 open as they are, even while its cluster still runs."""
+"""A cluster, a history and a recording of the last release open as they are, even while its cluster still runs."""
 
 import json
 import subprocess
@@ -118,3 +118,4 @@ def test_commands_break_and_heal_a_cluster_and_nothing_acknowledged_is_lost(open
     for region in opened.topology.names:
         last = output_of(opened.directory, "tail", "--last", "1", "--region", region, "--json")
         assert json.loads(last) == entry
+    assert "every link holds" in output_of(opened.directory, "run", "--nemesis", "--seconds", "20")
