@@ -10,9 +10,4 @@ dependencies:
   - postgresql=18
   - openjdk>=25
   - pip:
-      - --editable .[lab]
-      # to run the lessons under testbook: pytest tests/notebooks
-      - pytest>=9.2
-      - pytest-timeout>=2.4
-      - pytest-xdist>=3.9
-      - testbook>=0.4.2
+      - --editable .[lab,test] # with `test`, you can run the lessons under testbook: pytest tests/notebooks

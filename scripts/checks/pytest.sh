@@ -11,14 +11,14 @@ unset PGHC_TEST_PASS # some tests run this script
 no_tests=5 # an exit code of pytest
 
 if [ "$pass" != alone ]; then
+    # This also compiles the modules, which in a new .venv all processes would do at once. Errors show again below
+    .venv/bin/python -m pytest --collect-only -m "${marks}timing" "$@" --junitxml= >/dev/null 2>&1
+    [ $? != $no_tests ] || pass=together # an empty second run would bury the result of the first
+
     .venv/bin/python -m pytest --numprocesses "$processes" --dist loadfile --no-loadscope-reorder -m "${marks}not timing" "$@"
     together=$?
     [ "$pass" != together ] || exit $together
     case $together in 0 | "$no_tests") ;; *) exit $together ;; esac
-
-    # An empty second run would bury the result of the first
-    .venv/bin/python -m pytest --collect-only -m "${marks}timing" "$@" --junitxml= >/dev/null
-    [ $? != $no_tests ] || exit $together
 fi
 
 .venv/bin/python -m pytest -m "${marks}timing" "$@"

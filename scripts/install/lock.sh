@@ -15,6 +15,7 @@ compile "$@" --all-extras --output-file requirements/all.txt requirements/build.
 compile "$@" --constraint requirements/all.txt --output-file requirements/run.txt
 compile "$@" --constraint requirements/all.txt --extra servers --output-file requirements/servers.txt
 compile "$@" --constraint requirements/all.txt --extra lab --output-file requirements/lab.txt requirements/build.in
+compile "$@" --constraint requirements/all.txt --extra test --output-file requirements/test.txt requirements/build.in
 compile "$@" --constraint requirements/all.txt --extra lab --group course --output-file requirements/course.txt requirements/build.in
 sed -n 's/==.*//p' requirements/course.txt | grep '^[a-z]' | uniq >pghc/course/marking/marking_packages.txt # for Validate
 compile "$@" --constraint requirements/all.txt --constraint requirements/course.txt --extra lab --group image --output-file requirements/image.txt requirements/build.in

@@ -61,6 +61,10 @@ def like(lesson: Lesson, sql: str) -> str:
 
 def test_a_like_that_inserts_a_row_of_its_own_is_green(lesson: Lesson) -> None:
     assert lesson.answer("like", lesson.solution("like")).startswith("GREEN")
+
+
+@pytest.mark.exhaustive("a further right answer, whose check takes seconds")
+def test_a_comment_in_a_right_like_does_no_harm(lesson: Lesson) -> None:
     with_comment = "-- now with no cluster_name\ninsert into tally values (gen_random_uuid()::text, 1);"
     assert like(lesson, with_comment).startswith("GREEN")
 

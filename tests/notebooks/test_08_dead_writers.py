@@ -65,11 +65,17 @@ def test_a_token_favours_the_latest_holder_and_a_version_the_first_writer(lesson
     ]
 
 
-@pytest.mark.parametrize(("exercise_name", "other"), [("fill", OWN_NAME), ("fence", ROW_LOCK)], ids=["fill", "fence"])
-def test_right_answers_are_green(lesson: Lesson, exercise_name: str, other: str) -> None:
-    for code in (lesson.solution(exercise_name), other):
-        said = lesson.answer(exercise_name, code)
-        assert said.startswith("GREEN"), said
+@pytest.mark.parametrize("name", ["fill", "fence"])
+def test_the_model_solution_is_green(lesson: Lesson, name: str) -> None:
+    said = lesson.answer(name, lesson.solution(name))
+    assert said.startswith("GREEN"), said
+
+
+@pytest.mark.exhaustive("a further right answer, whose check takes seconds")
+@pytest.mark.parametrize(("name", "code"), [("fill", OWN_NAME), ("fence", ROW_LOCK)], ids=["fill", "fence"])
+def test_an_answer_of_another_design_is_green(lesson: Lesson, name: str, code: str) -> None:
+    said = lesson.answer(name, code)
+    assert said.startswith("GREEN"), said
 
 
 @pytest.mark.exhaustive("a further answer to the same exercise")

@@ -77,8 +77,12 @@ def test_it_leaves_every_server_running_in_its_first_role(lesson: Lesson) -> Non
     assert lesson.value("all(lab.view(region).primary() == f'{region}-primary' for region in lab.regions)") is True
 
 
-def test_right_answers_are_green(exercise: Lesson) -> None:
+def test_the_model_solution_is_green(exercise: Lesson) -> None:
     assert exercise.answer("log", exercise.solution("log")).startswith("GREEN")
+
+
+@pytest.mark.exhaustive("a further right answer, whose check takes seconds")
+def test_a_log_with_one_node_per_payer_is_green(exercise: Lesson) -> None:
     assert exercise.answer("log", ONE_NODE_PER_PAYER).startswith("GREEN")
 
 

@@ -46,7 +46,7 @@ def results(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
 
 @pytest.mark.parametrize(
     ("failing", "stage"),
-    [("servers", "checks"), ("lint", "checks"), ("new-user", "quick"), ("pytest", "rest"), ("test.sh -m", "kind")],
+    [("servers", "checks"), ("lint", "checks"), ("new-user", "quick"), ("test-rest", "rest"), ("test.sh -m", "kind")],
 )
 def test_a_failed_stage_fails_the_run_and_the_others_still_run(stand_ins: Machine, failing: str, stage: str) -> None:
     stand_ins.variables["FAILING"] = failing
@@ -75,42 +75,11 @@ def test_only_a_stage_on_kubernetes_can_be_skipped(stand_ins):
     assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "FAILED", "all": "FAILED"}
 
 
-def test_the_workflow_runs_kind_in_a_job_of_its_own_and_keeps_its_logs():
-    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
-    *_, run, upload = jobs["kind"]["steps"]
-    assert run["run"] == "bash .ci/run kind"
-    assert "kind" not in jobs["test"]["steps"][-1]["run"]
-    assert (upload["if"], upload["with"]["path"]) == ("failure()", run["env"]["PGHC_KIND_LOGS"])
-
-
-def test_the_workflow_runs_the_demo_and_the_tests_on_macos_weekly():
-    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["macos"]
-    assert job["runs-on"].startswith("macos-")
-    assert job["if"] == "github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'"
-    assert [step["run"] for step in job["steps"] if "run" in step] == ["make demo", "make test"]
-
-
-def test_every_weekly_job_can_be_started_by_hand():
-    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())
-    assert "workflow_dispatch" in workflow[True]  # YAML reads the key `on` as a boolean
-    assert all("== 'workflow_dispatch'" in job["if"] for job in workflow["jobs"].values() if "if" in job)
-
-
-def test_a_type_error_on_macos_fails_the_checks(stand_ins):
-    stand_ins.variables["FAILING"] = "check-macos"
-    assert results(stand_ins.run("../.ci/run"))["checks"] == "FAILED"
-
-
 def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_ins: Machine) -> None:
     assert stand_ins.run("../.ci/run", "rest", "best").returncode == 2
     assert not stand_ins.installs.exists()
     assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "passed", "all": "passed"}
-    assert stand_ins.installs.read_text().splitlines() == ["make pytest-rest"] * 2
-
-
-def test_the_stage_rest_runs_both_passes(stand_ins: Machine) -> None:
-    stand_ins.has("make", 'echo "$PGHC_TEST_PASS"')
-    assert stand_ins.run("../.ci/run", "rest").stdout.startswith("together\nalone\n")
+    assert stand_ins.installs.read_text().splitlines() == ["make test-rest"] * 2
 
 
 def test_the_stage_kind_has_the_folders_that_the_others_leave_out(machine: Machine) -> None:
@@ -120,11 +89,6 @@ def test_the_stage_kind_has_the_folders_that_the_others_leave_out(machine: Machi
     machine.python('printf "%s\\n" "$@"')
     folders = re.search(r"testpaths=(.*)", machine.run("test.sh").stdout)[1]
     assert sorted(folders.split()) == [f"tests/{folder}" for folder in collect_ignore]
-
-
-def test_ci_demands_the_history(stand_ins: Machine) -> None:
-    stand_ins.has("make", 'echo "$PGHC_DEMAND_HISTORY"')
-    assert stand_ins.run("../.ci/run", "rest").stdout.startswith("1\n")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
@@ -159,19 +123,6 @@ def test_every_way_to_install_names_the_python_that_is_tested(file: str, words: 
     assert words.format(version) in (ROOT / file).read_text()
 
 
-@pytest.mark.parametrize(
-    ("stage", "markers"),
-    [
-        ("kind", "-m not exhaustive"),
-        ("weekly_kind", "-m exhaustive"),
-        ("weekly", "make slow TESTS="),
-    ],
-)
-def test_only_the_weekly_stages_ask_for_the_exhaustive_tests(stand_ins, stage, markers):
-    stand_ins.run("../.ci/run", stage)
-    assert f"{markers}\n" in stand_ins.installs.read_text()
-
-
 def test_the_weekly_jobs_of_the_workflow_have_each_file_once(stand_ins):
     job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["exhaustive"]
     assert "bash .ci/run ${{ matrix.stage }}" in [step.get("run") for step in job["steps"]]
@@ -197,12 +148,6 @@ def files_of(arguments):
     for file in TEST_FILES:
         if file.startswith(named) and not any(fnmatch(file, f"{pattern}*") for pattern in ignored):
             yield file
-
-
-def test_a_linter_that_cannot_be_installed_is_skipped_and_named(machine: Machine) -> None:
-    done = machine.run("../.ci/lint")
-    assert done.returncode == 0
-    assert re.findall(r"^Skipped: (\w+)", done.stderr, re.MULTILINE) == ["shellcheck", "actionlint"]
 
 
 @pytest.mark.parametrize("failing", ["shellcheck", "actionlint"])

@@ -32,7 +32,11 @@ def closed_afterwards(monkeypatch):
 
 @pytest.fixture(params=[Writer, BatchWriter])
 def writer_class(request, closed_afterwards):
-    """Runs the test for each writer. `Database.writer` gives a writer of that class."""
+    """Runs the test for each writer. `Database.writer` gives a writer of that class.
+
+    The writers differ in how they take numbers, keep a session and its timeouts, and check a commit. They share the
+    code that fills another writer's number or checks the set-up, so a claim about that needs only `Writer`.
+    """
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(database, "Writer", request.param)
         yield request.param

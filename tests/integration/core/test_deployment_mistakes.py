@@ -119,14 +119,12 @@ def test_a_new_table_takes_rows_only_once_every_subscription_has_it(db, admin, s
 
 
 @pytest.mark.parametrize("write", ["update cart set id = 2", "delete from cart"])
-@both_writers
 def test_an_update_or_a_delete_that_would_not_replicate_is_refused(db, write):
     db[US].execute("insert into cart values (1)")
     with pytest.raises(SetupError, match="cart, which is unlogged"):
         run(db.writer(US, local=[]), write)
 
 
-@both_writers
 def test_writes_that_replicate_or_leave_no_row_are_not_refused(db):
     run(
         replace(db.writer(US), local=[]),
@@ -143,7 +141,6 @@ def test_writes_that_replicate_or_leave_no_row_are_not_refused(db):
     assert one(db[AP], "select count(*) from note") == 1
 
 
-@both_writers
 def test_a_published_table_can_be_declared_local(db, admin, stack):
     for region in db.regions:
         db[region].execute("create table visit (id int primary key)")
@@ -280,7 +277,6 @@ def test_a_connect_that_leads_to_another_primary_is_refused_before_it_takes_a_nu
     assert writer.sequencer.last(sync=True) == taken
 
 
-@both_writers
 def test_a_number_is_not_filled_at_the_wrong_primary(db):
     writer = db.writer(US, patience=0.1)
     assert db.settle()
@@ -291,7 +287,6 @@ def test_a_number_is_not_filled_at_the_wrong_primary(db):
     run(writer)
 
 
-@both_writers
 def test_a_primary_may_have_a_second_node_id(db):
     writer = db.writer(US)
     run(replace(writer, node_id="renamed", connect=lambda name: db.connect(US if name == "renamed" else name)))
@@ -329,7 +324,6 @@ def test_data_that_the_user_keeps_at_the_path_stays(db):
     zookeeper.set(path, recorded)
 
 
-@both_writers
 def test_subscriptions_above_read_committed_are_refused_with_a_repair_that_works(db, admin, stack):
     superuser = admin(US)
     stack.callback(superuser.execute, "alter role pghc_admin reset default_transaction_isolation")
@@ -344,7 +338,6 @@ def test_subscriptions_above_read_committed_are_refused_with_a_repair_that_works
 # One failure, and the others
 
 
-@both_writers
 def test_the_numbers_of_many_dead_writers_cost_the_patience_once_per_primary(db):
     writer = db.writer(US, timeout=120, patience=2)
     run(writer)
@@ -358,7 +351,6 @@ def test_the_numbers_of_many_dead_writers_cost_the_patience_once_per_primary(db)
     assert [each for (each,) in filled] == owners[::-1]
 
 
-@both_writers
 def test_consecutive_numbers_of_dead_writers_of_one_primary_are_filled_in_one_transaction(db):
     writer = db.writer(US, timeout=120, patience=0.1)
     numbers = [writer.sequencer.take(AP) for _ in range(3)]
@@ -366,7 +358,6 @@ def test_consecutive_numbers_of_dead_writers_of_one_primary_are_filled_in_one_tr
     assert one(db[AP], f"select count(distinct xmin::text) from chain where zk_id = any (array{numbers})") == 1
 
 
-@both_writers
 def test_a_writer_commits_if_the_primary_of_a_dead_writer_returns_in_time(db):
     failures = [psycopg.OperationalError("the database system is starting up")]
 
@@ -383,7 +374,6 @@ def test_a_writer_commits_if_the_primary_of_a_dead_writer_returns_in_time(db):
     assert not failures
 
 
-@both_writers
 def test_a_writer_that_fails_after_a_fill_closes_its_connection_to_the_other_primary(db, monkeypatch):
     connections = []
 
@@ -435,7 +425,6 @@ def test_a_writer_holds_a_lock_on_its_number_and_no_other(db):
         assert one(connection, locks) == [one(connection, "select max(zk_id) from chain")]
 
 
-@both_writers
 def test_a_dead_writer_of_the_own_region_is_replaced_without_another_connection(db, writer_class):
     writer = db.writer(US, patience=0.1)
     run(writer)
@@ -464,7 +453,6 @@ def test_a_region_whose_link_has_stopped_takes_no_number_so_the_others_continue(
     assert db.settle(120)
 
 
-@both_writers
 def test_a_region_that_lags_with_working_links_takes_no_number(db, admin):
     assert db.settle()
     sequencer = db.writer(AP).sequencer

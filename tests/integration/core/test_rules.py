@@ -432,7 +432,6 @@ def test_a_writer_without_zookeeper_says_so(db):
         note(replace(writer, sequencer=unstarted), "no quorum")
 
 
-@both_writers
 def test_retries_during_an_outage_name_the_missing_entry_and_abandon_no_more_numbers(db):
     writer = db.writer(AP, timeout=6, patience=0.2)
     with db.hold(US, AP):
@@ -455,7 +454,6 @@ def test_a_writer_with_less_time_than_patience_gets_past_a_dead_one_by_retrying(
     note(writer, "hasty")
 
 
-@both_writers
 def test_old_numbers_can_be_deleted_and_the_numbering_continues(db):
     writer = db.writer(US)
     sequencer = writer.sequencer
@@ -484,7 +482,6 @@ def test_numbers_that_may_not_be_deleted_are_not_reported_as_forgotten(db, stack
 # Refusals
 
 
-@both_writers
 def test_a_sequencer_that_is_behind_the_chain_is_refused_before_it_gives_out_a_number(db):
     writer = db.writer(US)
     note(writer, "numbered by the right path")
@@ -497,7 +494,6 @@ def test_a_sequencer_that_is_behind_the_chain_is_refused_before_it_gives_out_a_n
         note(replace(writer, sequencer=other), "lost path")
 
 
-@both_writers
 def test_a_connect_that_ignores_the_node_id_fills_nothing(db):
     writer = db.writer(US, patience=0.1)
     number = writer.sequencer.take(AP)

@@ -341,7 +341,6 @@ def test_a_new_table_needs_a_region_that_has_never_written_and_change_schema_spe
 
 
 @pytest.mark.usefixtures("new_table")
-@both_writers
 def test_a_restarted_writer_uses_what_was_confirmed_while_a_region_is_down(db, admins):
     for region in (EU, AP, US):
         refresh(admins[region])

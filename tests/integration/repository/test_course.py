@@ -194,6 +194,7 @@ def test_a_bad_answer_costs_only_its_own_point_and_uncollected_work_gets_no_zero
     assert scores(course, running_cluster, OWN) == {"builds_on_wrong": (1, 3), "crashes": (1, 3)}
 
 
+@pytest.mark.exhaustive("it marks twice more, and tests/unit has the rules for a failure of the machine")
 def test_a_failure_of_the_machine_gives_no_zero_and_the_next_run_marks_the_student(course, running_cluster, tmp_path):
     course = without_students(course, tmp_path)
     nbgrader(course, running_cluster, "generate_assignment", LESSON)

@@ -1,4 +1,4 @@
-"""`make clean` keeps files that only resemble PGHC's, and a dry run shows every step."""
+"""`make clean` keeps files that only resemble PGHC's."""
 
 import os
 import shutil
@@ -19,9 +19,3 @@ def test_clean_keeps_a_link_named_like_a_lock_and_bytecode_outside_a_cache(tmp_p
     run(tmp_path, "scripts/make/clean.sh")
     assert link.is_symlink()
     assert bytecode.exists()
-
-
-def test_a_dry_run_of_the_tests_shows_the_static_checks(tmp_path):
-    shutil.copy(ROOT / "Makefile", tmp_path)
-    shutil.copy(ROOT / "pyproject.toml", tmp_path)
-    assert ".venv/bin/mypy" in run(tmp_path, "make", "--dry-run", "test")

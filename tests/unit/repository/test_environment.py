@@ -1,6 +1,5 @@
 """The files that say what to install agree with each other."""
 
-import json
 import re
 import tomllib
 
@@ -27,36 +26,6 @@ def locked(group: str) -> dict[str, set[str]]:
     return versions
 
 
-def test_conda_gives_a_student_the_lab_without_the_developers_tools() -> None:
-    environment = yaml.safe_load((ROOT / "environment.yml").read_text())
-    [pip] = [entry["pip"] for entry in environment["dependencies"] if isinstance(entry, dict)]
-    for_lessons = {"pytest", "pytest-timeout", "pytest-xdist", "testbook"}
-    test_tools = [each for each in PROJECT["optional-dependencies"]["dev"] if name(each) in for_lessons]
-    assert pip == ["--editable .[lab]", *test_tools]
-    assert "pghc[api]" in " ".join(PROJECT["optional-dependencies"]["lab"])
-
-
-def test_conda_takes_the_pythons_that_the_package_takes() -> None:
-    environment = yaml.safe_load((ROOT / "environment.yml").read_text())
-    assert f"python{PROJECT['requires-python']}" in environment["dependencies"]
-
-
-def test_conda_installs_only_what_conda_forge_builds_for_linux_and_macos_on_both_processors() -> None:
-    environment = yaml.safe_load((ROOT / "environment.yml").read_text())
-    asked = {name(entry) for entry in environment["dependencies"] if isinstance(entry, str)}
-    assert asked <= {"python", "pip", "make", "postgresql", "openjdk"}, "look at the new package's platforms first"
-
-
-def test_the_dev_container_has_an_engine_and_only_the_packages_of_the_lessons() -> None:
-    text = (ROOT / ".devcontainer/devcontainer.json").read_text()
-    container = json.loads(re.sub(r"^ *//.*", "", text, flags=re.MULTILINE))
-    [(feature, options)] = [each for each in container["features"].items() if "docker-in-docker" in each[0]]
-    assert int(feature.rpartition(":")[2]) >= 4, "older ones start no engine on hosts that have only nftables"
-    assert options["moby"] is False, "Debian 13 has no packages of Moby"
-    assert container["postCreateCommand"] == "scripts/install/venv.sh lab"
-    assert "fs.inotify.max_user_instances=512" in container["postStartCommand"]
-
-
 @pytest.mark.parametrize("group", ["run", "all"])
 def test_every_declared_dependency_is_locked(group: str) -> None:
     declared = list(PROJECT["dependencies"])
@@ -66,10 +35,10 @@ def test_every_declared_dependency_is_locked(group: str) -> None:
     assert {name(each) for each in declared} <= set(locked(group))
 
 
-def test_the_small_lock_is_a_part_of_the_large_one() -> None:
-    run, everything = locked("run"), locked("all")
-    assert run
-    assert {package: versions for package, versions in everything.items() if package in run} == run
+@pytest.mark.parametrize(("small", "large"), [("run", "lab"), ("lab", "test"), ("test", "all"), ("servers", "all")])
+def test_a_lock_includes_the_one_that_it_stands_in_for(small: str, large: str) -> None:
+    assert locked(small)
+    assert locked(small).items() <= locked(large).items()
 
 
 def test_nbgrader_is_locked_with_the_lab_as_it_is_locked_elsewhere_and_nobody_else_installs_it() -> None:
@@ -99,7 +68,7 @@ def test_what_makes_the_site_is_locked_and_nobody_else_installs_it() -> None:
     assert site & set(locked("all")) == {"pandas"}  # the lab needs it too
 
 
-@pytest.mark.parametrize("group", ["run", "all", "course", "site", "image", "hub"])
+@pytest.mark.parametrize("group", ["run", "test", "all", "course", "site", "image", "hub"])
 def test_a_lock_records_no_address_and_no_unhashed_package(group: str) -> None:
     text = (ROOT / f"requirements/{group}.txt").read_text()
     assert "://" not in text

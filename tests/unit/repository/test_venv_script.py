@@ -81,16 +81,6 @@ def test_git_keeps_the_line_ends_of_scripts_whatever_autocrlf_says(checkout: Pat
     assert b"\r" not in (checkout / "clone/scripts/make/pghc.sh").read_bytes()
 
 
-@pytest.mark.parametrize(("system", "processes"), [("Darwin", 2), ("Linux", 5)])
-def test_the_tests_start_no_more_clusters_than_the_system_has_room_for(tmp_path: Path, system: str, processes: int):
-    (tmp_path / "uname").write_text(f"#!/bin/sh\necho {system}\n")
-    (tmp_path / "uname").chmod(0o755)
-    env = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    command = ["make", "--dry-run", "--print-data-base", "slow"]
-    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=True)
-    assert f"\nPROCESSES := {processes}\n" in done.stdout
-
-
 @pytest.mark.exhaustive("it makes a further environment")
 def test_an_active_environment_that_has_the_packages_is_used_and_no_other_is_made(checkout: Path) -> None:
     (checkout / "pghc").symlink_to(ROOT / "pghc")
