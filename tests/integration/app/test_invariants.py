@@ -25,6 +25,7 @@ from pghc.app.zookeeper import truncation
 from pghc.app.zookeeper.log import Log
 from pghc.app.zookeeper.terms import succeed
 from pghc.cluster.embedded.backend import Embedded
+from pghc.cluster.failover import promotion
 from pghc.cluster.faults.injection import Faults
 from pghc.cluster.interface import Backend
 from pghc.core.chain import Row, successor
@@ -196,18 +197,20 @@ def test_2_the_same_row_that_arrives_is_accepted_silently(
     assert [admin.rows(REFUSALS) for admin in admins] == before
 
 
+@pytest.mark.parametrize("difference", [{"node_id": "another-primary"}, {"hash": "0" * 32}], ids=["node", "hash"])
 def test_2_a_different_row_that_arrives_is_refused_not_dropped(
-    cluster: Backend, views: dict[str, View], stack: ExitStack
+    cluster: Backend, views: dict[str, View], stack: ExitStack, difference: dict[str, str]
 ) -> None:
     us, eu = list(views)[:2]
     stores = [stack.enter_context(Store(views[name])) for name in (us, eu)]
     admin = stack.enter_context(Reader(views[us], stores[0].node, admin=True))
     before = admin.rows(REFUSALS)[0][0]
+    row = successor(None, stores[0].node)
     with Faults(cluster).partition(us, eu):
-        for store in stores:
-            store.insert(successor(None, store.node), new_id(), store.cursor().chain)
+        for store, own in zip(stores, [row, row._replace(**difference)], strict=True):
+            store.insert(own, new_id(), store.cursor().chain)
     until(lambda: admin.rows(REFUSALS)[0][0] > before)
-    assert [row.node_id for row in stores[0].chain()] == [stores[0].node], "the first one stays"
+    assert list(stores[0].chain()) == [row], "the first one stays"
     chains.begin_chain(list(views.values()))  # ends what is stuck
 
 
@@ -278,6 +281,19 @@ def test_4_a_stale_writer_cannot_write(views: dict[str, View], stack: ExitStack)
     assert not put(store, after(start, row)._replace(chain=start.chain - 1), successor(row, "x"), new_id()), "ended"
     assert list(store.chain()) == [row]
     assert store.cursor() == after(start, row)
+
+
+def test_4_a_writer_whose_cursor_goes_stale_while_it_waits_does_not_move_it_back(views, stack):
+    view = views["us-east"]
+    store, admin = stack.enter_context(Store(view, timeout=60)), Reader(view, view.primary(), admin=True)
+    start = store.cursor()
+    is_waiting = "select from pg_stat_activity where wait_event = 'transactionid' and query like '%%pghc.apply%%'"
+    with admin, ThreadPoolExecutor(1) as pool:
+        with held(store, "update pghc.cursor set position = position + 2"):
+            late = pool.submit(store.apply, start, start._replace(position=start.position + 1), [], [])
+            until(lambda: bool(admin.rows(is_waiting)))
+        assert not late.result()
+    assert store.cursor().position == start.position + 2
 
 
 def test_4_a_deposed_applier_cannot_write(views: dict[str, View], stack: ExitStack) -> None:
@@ -564,6 +580,25 @@ def test_8_nothing_is_reported_in_the_name_of_a_term_that_is_over(views: dict[st
     with pytest.raises(Conflict, match="did not become the primary"):
         succeed(log.client, view.region, term, term.node)
     assert before <= log.report(before, later)[view.region] < before + 1_000_000, "an API node reports, too"
+
+
+def test_8_no_replica_is_promoted_behind_a_report_that_arrives_meanwhile(views, stack, monkeypatch):
+    view, replica = views["us-east"], "us-east-replica-1"
+    log, writer = stack.enter_context(Log(view)), stack.enter_context(open_writer("causal", view))
+    term, position = log.term(), log.tip()
+    truncated_to = promotion.truncated_to
+
+    def read_before_the_next_report(client, region):
+        answer = truncated_to(client, region)
+        writer.append(new_id(), 60)
+        until(lambda: log.reports()[region] > position)
+        return answer
+
+    monkeypatch.setattr(promotion, "_farthest", lambda *_: (replica, position))
+    monkeypatch.setattr(promotion, "truncated_to", read_before_the_next_report)
+    with pytest.raises(promotion.TooFarBehind):
+        promotion._succeed(view, [replica], term, log.client)
+    assert log.term() == term
 
 
 def test_8_a_region_never_says_that_it_needs_more_of_the_log_than_it_has_said_before(

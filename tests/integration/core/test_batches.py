@@ -27,6 +27,10 @@ PATIENT = {"timeout": 120, "patience": 60, "idle_timeout": 60}
 SCHEMA = """
 create table note (says text primary key);
 create unlogged table cart (id int);
+create table visit (id uuid primary key default gen_random_uuid(), buys boolean);
+create function buy() returns trigger language plpgsql as $$ begin insert into cart values (1); return null; end $$;
+create constraint trigger buy after insert on visit initially deferred
+    for each row when (new.buys) execute function buy();
 create sequence ticket;
 create function shop() returns text language sql as $$ select current_setting('app.shop') $$;
 """
@@ -397,6 +401,7 @@ def test_a_block_is_not_blamed_for_what_the_block_before_has_written(writer):
         ("delete from cart where false", "insert into cart values (1)"),
         ("select 1", "select lo_from_bytea(0, 'x')"),
         ("lock cart", "truncate cart"),
+        ("insert into visit (buys) values (false)", "insert into visit (buys) values (true)"),
         ("insert into note values ('a')", "alter table note add more int; insert into note values ('b')"),
     ],
 )
