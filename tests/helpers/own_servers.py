@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 import tempfile
+from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -89,16 +90,23 @@ def everywhere(operator, query):
     return rows[0]
 
 
-def leave_out(db, table):
-    """Give the publication `everything` an EXCEPT of this table. Before Postgres 19, only its catalog says so."""
+@contextmanager
+def left_out(db, table):
+    """The publication `everything` has an EXCEPT of this table. Before Postgres 19, only its catalog says so."""
     if db.info.server_version >= 190_000:
         db.execute(t"alter publication everything set all tables except (table {table:i})")
-        return
-    db.execute(
-        t"""insert into pg_publication_rel (oid, prpubid, prrelid)
-            select pg_nextoid('pg_publication_rel', 'oid', 'pg_publication_rel_oid_index'), oid, {table}::regclass
-            from pg_publication where pubname = 'everything'"""
-    )
+        undo = t"alter publication everything set all tables"
+    else:
+        [(row,)] = db.execute(
+            t"""insert into pg_publication_rel (oid, prpubid, prrelid)
+                select pg_nextoid('pg_publication_rel', 'oid', 'pg_publication_rel_oid_index'), oid, {table}::regclass
+                from pg_publication where pubname = 'everything' returning oid"""
+        )
+        undo = t"delete from pg_publication_rel where oid = {row}"
+    try:
+        yield
+    finally:
+        db.execute(undo)
 
 
 def is_unchanged(operator):

@@ -35,7 +35,7 @@ from pghc.core import (
 from pghc.core.setup import change, check
 from tests.helpers import ROOT, recipes
 from tests.helpers.ordered import end
-from tests.helpers.own_servers import AP, EU, US, everywhere, is_unchanged, leave_out
+from tests.helpers.own_servers import AP, EU, US, everywhere, is_unchanged, left_out
 from tests.helpers.waiting import until
 
 
@@ -144,13 +144,10 @@ def test_comments_may_surround_the_begin_and_commit_of_a_migration(operator):
 @pytest.mark.parametrize(("table", "cause"), [("account", "is in no publication"), ("chain", "no publication sends")])
 def test_a_write_to_a_table_after_except_is_refused_and_the_other_regions_continue(operator, table, cause):
     before = everywhere(operator, "select * from account order by id")
-    leave_out(operator.primaries[US], table)
-    try:
+    with left_out(operator.primaries[US], table):
         with pytest.raises(SetupError, match=cause):
             operator.run(US, "update account set balance = balance + 1")
         operator.run(EU, "select")
-    finally:
-        operator.primaries[US].execute("drop publication everything; create publication everything for all tables")
     assert everywhere(operator, "select * from account order by id") == before
 
 

@@ -27,7 +27,7 @@ from pghc.host.programs.servers import find_tools
 from tests.helpers import ROOT
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.clusters import free_ports
-from tests.helpers.own_servers import leave_out
+from tests.helpers.own_servers import left_out
 from tests.helpers.waiting import eventually, until
 
 US, EU, AP = NODES = "us-east", "eu-west", "ap-south"
@@ -553,13 +553,13 @@ def test_an_unsafe_publication_of_postgres_19_is_named_and_its_repair_keeps_a_lo
 
 
 def test_an_exception_to_all_tables_is_named_unless_it_is_local(mesh):
-    """Before Postgres 19, only a change of the catalog makes one."""
     mesh.begin()
     mesh.passes()
-    leave_out(mesh.db[EU], "account")
-    assert found(mesh.check()) == at_eu("publication")
-    assert "leaves out public.account by EXCEPT" in str(mesh.check())
-    assert "EXCEPT" not in str(mesh.check(local=["account"]))
+    with left_out(mesh.db[EU], "account"):
+        report = mesh.check()
+        assert "EXCEPT" not in str(mesh.check(local=["account"]))
+    assert found(report) == at_eu("publication")
+    assert "leaves out public.account by EXCEPT" in str(report)
 
 
 def test_the_example_of_the_manual_prints_what_the_page_says(mesh):

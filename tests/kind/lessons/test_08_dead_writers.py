@@ -9,7 +9,7 @@ from tests.notebooks.test_08_dead_writers import (
     test_filling_at_the_owners_primary_refuses_the_slow_writer,
     test_the_paused_holder_overwrites_its_successor_whose_token_is_larger,
     test_a_token_favours_the_latest_holder_and_a_version_the_first_writer,
-    test_right_answers_are_green,
+    test_the_model_solution_is_green,
     test_a_fill_that_overwrites_the_entry_of_a_faster_owner_is_red,
     test_a_wrong_fill_is_red_for_its_reason,
     test_refusing_the_same_holder_is_red,
