@@ -410,11 +410,10 @@ def test_a_mistake_is_refused_after_a_harmless_block_on_the_same_tables(writer, 
     assert [type(each.exception()) for each in done] == [type(None), SetupError, SetupError]
 
 
-def test_a_table_that_has_left_the_publication_is_refused_in_the_next_batch(db, writer):
-    run(writer, "insert into note values ('a')")
+def test_a_table_that_has_left_the_publication_is_refused_even_within_a_batch(db, writer):
     with db.connect(US, admin=True) as admin:
-        admin.execute("alter publication everything drop table note")
-        [done] = one_batch(writer, [say("b")])
+        blocks = [say("a"), lambda _: admin.execute("alter publication everything drop table note"), say("b")]
+        *_, done = one_batch(writer, blocks)
         admin.execute("alter publication everything add table note")
     assert "is in no publication" in str(done.exception())
 

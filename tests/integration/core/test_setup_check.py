@@ -527,37 +527,54 @@ def test_the_check_names_a_problem_and_its_repair_works(mesh, name):
     mesh.replicates(case.write, case.table)
 
 
+@pytest.fixture
+def postgres_19(server):
+    if server.version < 19:
+        pytest.skip("it needs Postgres 19, which POSTGRES_BIN can name")
+
+
+@pytest.mark.usefixtures("postgres_19")
 @pytest.mark.parametrize(
-    ("publication", "kinds", "words"),
+    ("publication", "words"),
     [
-        ("all tables except (table account, cache)", ["publication"], "leaves out public.account by EXCEPT"),
-        ("all tables except (table chain, cache)", ["publication"], "leaves out public.chain by EXCEPT"),
-        ("all tables except (table cache), all sequences", ["publication", "subscription"], "has ALL SEQUENCES"),
+        ("all tables except (table account)", "leaves out public.account by EXCEPT"),
+        ("all tables except (table chain, cache)", "leaves out public.cache, public.chain by EXCEPT"),
+        ("all tables except (table cache)", "leaves out public.cache by EXCEPT"),
+        ("all tables, all sequences", "has ALL SEQUENCES"),
     ],
 )
-def test_an_unsafe_publication_of_postgres_19_is_named_and_its_repair_keeps_a_local_table_out(
-    mesh, publication, kinds, words
-):
-    if mesh.server.version < 19:
-        pytest.skip("it needs Postgres 19, which POSTGRES_BIN can name")
+def test_an_unsafe_publication_is_named_and_its_repair_keeps_a_local_table_out(mesh, publication, words):
     mesh.begin(f"{ACCOUNT}; create table cache (id serial primary key)", f"for {publication}")
     local = ["cache", "cache_id_seq"]
     report = mesh.check(local=local)
-    assert found(report) >= on_all(*kinds), report
+    assert found(report) >= on_all("publication"), report
     assert words in str(report)
     mesh.repair(report)
     mesh.repair(mesh.check(local=local))
     mesh.passes(local=local)
     mesh.replicates("insert into cache default values; insert into account values (1, 1)", "account")
     assert mesh.rows(EU, "select from cache") == []
+    assert mesh.rows(EU, "select from pg_subscription_rel where srrelid = 'cache_id_seq'::regclass") == []
 
 
-def test_an_exception_to_all_tables_is_named_unless_it_is_local(mesh):
+@pytest.mark.usefixtures("postgres_19")
+def test_a_publication_and_a_subscription_of_sequences_alone_are_named(mesh):
+    mesh.begin(f"{ACCOUNT}; create sequence ticket")
+    mesh.db[US].execute("create publication numbers for all sequences")
+    mesh.subscribe(US, EU, "only_numbers", "numbers")
+    report = mesh.check(local=["ticket"])
+    assert "only_numbers can overwrite public.ticket" in str(report)
+    mesh.repair(report)
+    mesh.passes(local=["ticket"])
+    mesh.db[EU].execute(f"{FROM_US} add publication numbers with (copy_data = false)")
+    assert "numbers has ALL SEQUENCES" in str(mesh.check(local=["ticket"]))
+
+
+def test_an_exception_to_all_tables_is_named_on_any_postgres(mesh):
     mesh.begin()
     mesh.passes()
     with left_out(mesh.db[EU], "account"):
         report = mesh.check()
-        assert "EXCEPT" not in str(mesh.check(local=["account"]))
     assert found(report) == at_eu("publication")
     assert "leaves out public.account by EXCEPT" in str(report)
 
