@@ -11,7 +11,7 @@ if ! command -v npm >/dev/null || ! node -e "process.exit(parseInt(process.versi
     scripts/install/venv.sh run
     PATH=$(.venv/bin/python -m pghc.host.programs.conda Node.js "nodejs=$node"):$PATH
 fi
-exec npm exec --yes --ignore-scripts --package "@biomejs/biome@$biome" -- \
+exec npm exec --yes --ignore-scripts --no-update-notifier --package "@biomejs/biome@$biome" -- \
     biome check --config-path .ci/biome.jsonc --error-on-warnings "$@" \
     pghc/lab/live/static/*.js pghc/lab/live/static/*.css pghc/lab/live/static/*.json \
     pghc/course/jupyter/config/labextensions/*/*.js docs/_static/*.js

@@ -89,8 +89,10 @@ def test_installed_programs_serve_also_behind_unsuitable_ones(forge: CondaForge,
 def test_a_java_before_25_is_replaced_by_a_fetched_one(forge: CondaForge, tmp_path: Path, version: str) -> None:
     postgres(tmp_path / "first", "18.1")
     java(tmp_path / "first", version)
-    assert find_tools(print).java.is_relative_to(tmp_path / "cache")
+    said = []
+    assert find_tools(said.append).java.is_relative_to(tmp_path / "cache")
     assert forge.asked == ["Java"]
+    assert "found no Java 25 or later" in said
 
 
 def test_no_program_is_taken_from_the_current_directory(

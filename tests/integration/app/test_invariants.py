@@ -586,18 +586,19 @@ def test_8_no_replica_is_promoted_behind_a_report_that_arrives_meanwhile(views, 
     view, replica = views["us-east"], "us-east-replica-1"
     log, writer = stack.enter_context(Log(view)), stack.enter_context(open_writer("causal", view))
     term, position = log.term(), log.tip()
-    truncated_to = promotion.truncated_to
+    truncated_to, answers = promotion.truncated_to, []
 
     def read_before_the_next_report(client, region):
-        answer = truncated_to(client, region)
+        answers.append(truncated_to(client, region))
         writer.append(new_id(), 60)
         until(lambda: log.reports()[region] > position)
-        return answer
+        return answers[-1]
 
     monkeypatch.setattr(promotion, "_farthest", lambda *_: (replica, position))
     monkeypatch.setattr(promotion, "truncated_to", read_before_the_next_report)
     with pytest.raises(promotion.TooFarBehind):
         promotion._succeed(view, [replica], term, log.client)
+    assert answers[0][0] <= position, "at first, the replica had enough"
     assert log.term() == term
 
 
