@@ -32,7 +32,7 @@ SPECS = {
     "Java": [f"openjdk={installed.OLDEST_JAVA}"],
 }
 
-#: What an installed program must be, by its name.
+#: The version that an installed program must have, by the program's name.
 _REQUIRED = {"Postgres": f"Postgres {POSTGRES_VERSION}", "Java": f"Java {installed.OLDEST_JAVA} or later"}
 
 #: After conda-forge has failed, the packages from PyPI serve this long before it is asked again.

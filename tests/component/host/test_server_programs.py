@@ -92,7 +92,8 @@ def test_a_java_before_25_is_replaced_by_a_fetched_one(forge: CondaForge, tmp_pa
     said = []
     assert find_tools(said.append).java.is_relative_to(tmp_path / "cache")
     assert forge.asked == ["Java"]
-    assert "found no Java 25 or later" in said
+    find_tools(said.append)
+    assert said.count("found no Java 25 or later") == 1
 
 
 def test_no_program_is_taken_from_the_current_directory(

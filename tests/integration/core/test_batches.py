@@ -410,12 +410,24 @@ def test_a_mistake_is_refused_after_a_harmless_block_on_the_same_tables(writer, 
     assert [type(each.exception()) for each in done] == [type(None), SetupError, SetupError]
 
 
-def test_a_table_that_has_left_the_publication_is_refused_even_within_a_batch(db, writer):
+@pytest.mark.parametrize(
+    ("published", "change", "cause"),
+    [
+        ("table chain, visit, note", "drop table note", "is in no publication"),
+        ("table chain, tables in schema public", "drop tables in schema public", "is in no publication"),
+        ("table chain, visit, note", "set (publish = 'insert')", "is published only in part"),
+    ],
+    ids=["table", "schema", "actions"],
+)
+def test_a_table_that_has_left_the_publication_is_refused_even_within_a_batch(db, writer, published, change, cause):
+    alter = "alter publication everything"
     with db.connect(US, admin=True) as admin:
-        blocks = [say("a"), lambda _: admin.execute("alter publication everything drop table note"), say("b")]
-        *_, done = one_batch(writer, blocks)
-        admin.execute("alter publication everything add table note")
-    assert "is in no publication" in str(done.exception())
+        admin.execute(f"{alter} set {published}")
+        first, _, last = one_batch(writer, [say("a"), lambda _: admin.execute(f"{alter} {change}"), say("b")])
+        admin.execute(f"{alter} set table chain, visit, note")
+        admin.execute(f"{alter} set (publish = 'insert, update, delete, truncate')")
+    assert first.exception() is None
+    assert cause in str(last.exception())
 
 
 def test_a_cursor_of_an_earlier_block_cannot_write_in_a_later_one(db, writer):

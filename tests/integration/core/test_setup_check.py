@@ -22,6 +22,7 @@ from psycopg.types.json import set_json_loads
 
 from pghc import core
 from pghc.core import check_setup
+from pghc.core.setup import catalog, rows
 from pghc.host.initdb import prepared_initdb
 from pghc.host.programs.servers import find_tools
 from tests.helpers import ROOT
@@ -577,6 +578,22 @@ def test_an_exception_to_all_tables_is_named_on_any_postgres(mesh):
         report = mesh.check()
     assert found(report) == at_eu("publication")
     assert "leaves out public.account by EXCEPT" in str(report)
+
+
+def test_published_and_subscribed_sequences_are_named_on_any_postgres(mesh, monkeypatch):
+    """As they stand in the catalog of Postgres 19."""
+    mesh.begin(f"{ACCOUNT}; create sequence ticket")
+    mesh.passes(local=["ticket"])
+    mesh.db[EU].execute(
+        t"""insert into pg_subscription_rel (srsubid, srrelid, srsubstate)
+            select oid, 'ticket'::regclass, 'r' from pg_subscription where subname = {link(US, EU)}"""
+    )
+    with_sequences = catalog.PUBLICATIONS.replace("to_jsonb(p)", """(to_jsonb(p) || '{"puballsequences": true}')""")
+    monkeypatch.setitem(catalog._QUERIES, rows.Publication, with_sequences)
+    report = mesh.check(local=["ticket"])
+    assert found(report) == on_all("publication") | at_eu("subscription")
+    assert "everything has ALL SEQUENCES" in str(report)
+    assert "can overwrite public.ticket" in str(report)
 
 
 def test_the_example_of_the_manual_prints_what_the_page_says(mesh):

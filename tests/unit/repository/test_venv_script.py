@@ -45,12 +45,13 @@ def test_without_any_python_the_message_says_so(checkout: Path) -> None:
     assert "is not installed" in done.stderr
 
 
-def test_a_finished_environment_is_not_made_again(checkout: Path) -> None:
+@pytest.mark.parametrize("group", ["run", "lab", "test", "all"])
+def test_a_finished_environment_is_not_made_again(checkout: Path, group: str) -> None:
     (checkout / ".venv/bin").mkdir(parents=True)
     (checkout / ".venv/bin/python").symlink_to(shutil.which("true"))
-    files = [checkout / "requirements/run.txt", checkout / "pyproject.toml"]
+    files = [checkout / f"requirements/{group}.txt", checkout / "pyproject.toml"]
     locked = subprocess.run(["cksum"], input=b"".join(map(Path.read_bytes, files)), capture_output=True, check=True)
-    (checkout / ".venv/.installed-run").write_bytes(locked.stdout)
+    (checkout / f".venv/.installed-{group}").write_bytes(locked.stdout)
     done = run(checkout, PYTHON="/bin/false")
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
