@@ -581,7 +581,7 @@ def test_an_exception_to_all_tables_is_named_on_any_postgres(mesh):
 
 
 def test_published_and_subscribed_sequences_are_named_on_any_postgres(mesh, monkeypatch):
-    """As they stand in the catalog of Postgres 19."""
+    """The test imitates the catalog of Postgres 19."""
     mesh.begin(f"{ACCOUNT}; create sequence ticket")
     mesh.passes(local=["ticket"])
     mesh.db[EU].execute(
