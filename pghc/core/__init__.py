@@ -3,6 +3,7 @@
 ::
 
     install(connection)                    # once on each primary: the table "chain" and its trigger
+    approve_setup(primaries)               # once they replicate: records what a writer may rely on
     writer = Writer(Sequencer(zookeeper, "/shop/order"), "eu-west", connect)
 
     with writer.transaction() as db:       # takes a number, and waits for every transaction before it
@@ -27,9 +28,9 @@ name. Each transaction adds one entry to the table ``chain``, and four rules kee
    ``writer.py``, ``_fill``: ``insert(owners_primary, entry, ...)``
 
 Every primary must subscribe to every other one, with ``origin = none``. Postgres replicates neither sequences nor DDL,
-so the writer refuses a block whose changes would not reach every region. ``check_setup(primaries)`` names what is wrong
-with your servers, and ``change_schema(primaries, ddl)`` runs a migration on all of them. ``operations.py`` has the
-operator's other procedures, such as ``trim_chain``.
+so the writer compares each block with its primary's record, and refuses what might not reach every region.
+``check_setup(primaries)`` names what is wrong with your servers, and ``change_schema(primaries, ddl)`` runs a migration
+on all of them. ``operations.py`` has the operator's other procedures, such as ``trim_chain``.
 
 Read ``chain.py``, ``sequencer.py``, ``writer.py``, ``schema.sql`` and ``verifier.py``, in this order. ``errors.py`` has
 the errors, and ``connections.py`` the two queries ``last_entry`` and ``insert``. You can skip the rest of that file,
@@ -49,9 +50,11 @@ from .connections import install
 from .errors import MaybeCommitted, NotCommitted, OrderError, SetupError
 from .operations import forget_numbers, only_here, restore_zookeeper, trim_chain, waits_for
 from .sequencer import Sequencer
+from .setup.approve import approve_setup
 from .setup.change import change_schema
 from .setup.check import check_setup
 from .setup.report import Problem, Report
+from .support.poolers import SessionPooled
 from .verifier import Verdict, verify
 from .writer import Writer
 
@@ -64,9 +67,11 @@ __all__ = [
     "Report",
     "Row",
     "Sequencer",
+    "SessionPooled",
     "SetupError",
     "Verdict",
     "Writer",
+    "approve_setup",
     "change_schema",
     "check_setup",
     "forget_numbers",

@@ -18,14 +18,17 @@ from .guards.owners import OWNS
 from .guards.paths import known_ids
 from .guards.primaries import ID
 from .sequencer import Sequencer
+from .setup.approve import committing_on_all
 from .setup.catalog import milliseconds
-from .setup.change import LAST_ENTRY, POLL_SECONDS, UNCHANGED, ChangeTarget, not_replicated
+from .setup.change import LAST_ENTRY, POLL_SECONDS, ChangeTarget, not_replicated
 from .setup.check import check_arguments
-from .setup.report import first_line, listed
+from .setup.report import UNCHANGED, first_line, listed
 from .support.opening import Connect, Connection, open_connection
+from .support.poolers import refuse_pooler
+from .support.record import BEGINNING, statement_to_begin_at
 from .support.redaction import redacted
 from .support.sockets import cut_off
-from .support.statements import FLUSH_AT_COMMIT
+from .support.statements import FLUSH_AT_COMMIT, MAY_DELETE
 from .verifier import verify
 from .writer import Writer
 
@@ -122,8 +125,9 @@ def trim_chain(
 ) -> int:
     """Verify the chain on all ``primaries``, delete its old entries, and return how many. Writers may run.
 
-    ``primaries`` has a connection for each node_id, and ``timeout`` limits their verification, in seconds. The last
-    ``keep`` links of the slowest primary remain. ``writer`` deletes ``step`` entries per transaction.
+    ``primaries`` has a connection of the chain's owner for each node_id, and ``timeout`` limits their verification, in
+    seconds. The last ``keep`` links of the slowest primary remain. It first records the new beginning for `verify`.
+    Then ``writer`` deletes ``step`` entries per transaction.
 
     Raises `SetupError` and deletes nothing if the chain is invalid. After `NotCommitted` or `MaybeCommitted`, call it
     again later, and it continues.
@@ -142,6 +146,7 @@ def trim_chain(
             return 0
         _refuse_unless_valid(primaries)
         verified = read(own, IDENTITY, first_kept)
+        _record_beginning(primaries, first_kept)
     deleted = 0
     for start in range(oldest, first_kept, step):
         with writer.transaction() as db:  # in the order, so each region deletes only after it has all earlier entries
@@ -149,8 +154,16 @@ def trim_chain(
                 what = f"The writer's {writer.node_id} has another chain than the one that was verified"
                 advice = "Give the writer and the primaries of one chain, and run one trim at a time"
                 raise SetupError(f"{what}. {deleted} entries were deleted. {advice}.")
+            query(db, MAY_DELETE)
             deleted += query(db, TRIM_STEP, start, min(start + step, first_kept)).rowcount
     return deleted
+
+
+def _record_beginning(primaries: Primaries, first_kept: int) -> None:
+    with committing_on_all(primaries):
+        for db in primaries.values():
+            [(begins,)] = query(db, f"select greatest({BEGINNING}, %s)", first_kept)
+            query(db, statement_to_begin_at(begins))
 
 
 def _refuse_unless_valid(primaries: Primaries) -> None:
@@ -205,7 +218,7 @@ def only_here(connection: Connection, statement: str, *, timeout: float = 60.0) 
     primary = ChangeTarget(name_of(connection), connection)
     try:
         with cut_off(connection, timeout + 1), not_replicated(primary), connection.transaction():
-            query(connection, f"set local statement_timeout = {milliseconds(timeout)}")
+            query(connection, f"set local statement_timeout = {milliseconds(timeout)}; {MAY_DELETE}", prepare=False)
             changed = query(connection, statement, prepare=False).rowcount
             query(connection, FLUSH_AT_COMMIT)
     except psycopg.Error as error:
@@ -225,8 +238,10 @@ def _asking(function: str, primaries: Primaries, timeout: float) -> Iterator[Non
     check_arguments(function, primaries, (), timeout)
     try:
         with ExitStack() as stack:
-            for db in primaries.values():
+            for node_id, db in primaries.items():
                 stack.enter_context(cut_off(db, timeout))
+                with db.transaction():
+                    refuse_pooler(db, node_id)
             _check_none_is_left_out(function, primaries)
             yield
     except psycopg.Error as error:

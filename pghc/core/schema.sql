@@ -24,5 +24,14 @@ end $$;
 create trigger in_order before insert on public.chain for each row execute function public.chain_in_order();
 alter table public.chain enable always trigger in_order;  -- an ordinary trigger ignores replicated rows
 
--- A random id for each primary, by which a writer notices that its connection leads to the wrong one.
+-- A plain DELETE replicates outside the order, and could take a lagging region's last entry.
+create function public.chain_keep() returns trigger language plpgsql as $$
+begin
+    raise exception 'only trim_chain() may delete entries of the chain';
+end $$;
+
+create trigger keep_entries before delete or truncate on public.chain
+    when (current_setting('pghc.may_delete', true) is distinct from 'on') execute function public.chain_keep();
+
+-- A random id for each primary, by which a writer notices that its sequencer belongs to another chain.
 do $$ begin execute format('comment on table public.chain is %L', 'pghc primary ' || gen_random_uuid()); end $$;

@@ -29,6 +29,7 @@ class Writer:
     Each transaction has its own connection, so threads can share a writer.
 
     - ``sequencer``: gives out the numbers. All writers of a chain must use the same path.
+    - ``node_id``: the name under which `approve_setup` has approved the primary.
     - ``connect(node_id)``: opens a new connection to any primary. It should set a ``connect_timeout``.
     - ``timeout``: seconds for a transaction, from its first wait until a second server has it.
     - ``patience``: seconds without a new entry, after which the next number counts as abandoned.
@@ -98,7 +99,7 @@ class Writer:
     def _write(self, guard: TransactionGuard, entry: Row) -> Iterator[None]:
         """Rule 2, write: the entry is the first row of the transaction, so no region applies the changes without it."""
         try:
-            with guard.db.transaction():
+            with guard.transaction():
                 if not insert(guard.db, entry):
                     raise guard.too_late(entry.zk_id)  # noqa: TRY301 (it must end the transaction)
                 with guard.block(entry):

@@ -145,7 +145,9 @@ class Database:
         region = where if where in self.regions else self._backend.topology.node(where).region
         view = self._view(client_in or region)
         node = view.primary(where) if where in self.regions else where
-        return libpq_options(view.conninfo(node, admin=admin) | {"dbname": self.name})
+        arguments = libpq_options(view.conninfo(node, admin=admin) | {"dbname": self.name})
+        arguments["options"] = f"{arguments['options']} -c pghc.server={node}".strip()  # for the verdicts of `verify`
+        return arguments
 
     @waiting_for("a session with ZooKeeper")
     def zookeeper(self, region: str) -> KazooClient:

@@ -13,7 +13,6 @@ from ..connections import query
 from ..errors import OrderError, SetupError
 from ..support.opening import Connect, Connection, set_up
 from ..support.protocols import Numbers
-from ..support.statements import FLUSH_AT_COMMIT
 from .arguments import Limits
 from .awaiting import cancellable
 from .guard import TransactionGuard
@@ -21,10 +20,10 @@ from .line import WaitingLine
 from .observer import Observer
 from .outcome import CommitProgress
 from .primaries import Primaries
-from .second_copy import Receipt
+from .second_copy import Receipt, server_of
 from .session import WriterSession, is_untouched
 from .stalls import Stalls, log
-from .tables import FOOTPRINT
+from .tables import FOOTPRINT, LAST_LOOK
 from .timers import Watchdog, heartbeat
 
 #: The limit of a batch's numbers stays in this range.
@@ -97,7 +96,7 @@ class BatchGuard(TransactionGuard):
         super().__init__(primaries, limits, local, outcome)
         self.batch = batch
         self.line = line
-        self.receipt = Receipt(outcome)
+        self.receipt = Receipt(outcome, primaries.record)
         self._session = session
         self._is_checked = False
 
@@ -112,6 +111,7 @@ class BatchGuard(TransactionGuard):
         except SetupError:
             self._session.is_reusable = False  # connect() may lead to the right server next time
             raise
+        self._session.record = self._primaries.record
         self._is_checked = True
 
     @contextmanager
@@ -149,18 +149,20 @@ class BatchGuard(TransactionGuard):
 
         The check of the tables is the costliest step. A batch runs it once for blocks that write the same tables.
         """
-        [(footprint, _)] = query(self.db, f"select ({FOOTPRINT}), ({FLUSH_AT_COMMIT})", prepare=True)
-        if footprint is None:
+        [(footprint, *last_look)] = query(self.db, f"select ({FOOTPRINT}), {LAST_LOOK}", prepare=True)
+        if footprint in self._session.checked_footprints:
+            self._tables.check_last(*last_look)
+        elif footprint is None:  # a deferred trigger may do more
             self._session.checked_footprints.clear()
+            super()._prepare_commit()
+        else:
             self._tables.check()
-        elif footprint not in self._session.checked_footprints:
-            self._tables.check()
+            self._tables.check_last(*last_look)
             self._session.checked_footprints.add(footprint)
-        self._outcome.committing = True
 
     def second_copy(self) -> AbstractContextManager[None]:
         """Only fills in the ``receipt``. The scheduler waits for it once the caller has left the line."""
-        self.receipt.server = self._session.server
+        self.receipt = Receipt(self._outcome, self._primaries.record, self._session.server)
         return self.receipt.noting(self.db)
 
     def seconds_before_polling(self) -> float:
@@ -200,6 +202,7 @@ class SharedConnection:
         self._line = line
         self._observer = observer
         self._session: WriterSession | None = None  # None during a turn, so that a stuck block can keep its own
+        self._server = ""  # that of the last session; see second_copy.py
         self._watchdog = Watchdog()
 
     @contextmanager
@@ -221,7 +224,7 @@ class SharedConnection:
         with outcome.connecting():
             session = kept or WriterSession(connect, node_id)
         try:
-            primaries = Primaries(session.db, node_id, connect, sequencer, deadline)
+            primaries = Primaries(session.db, node_id, connect, sequencer, deadline, session.record)
             guard = BatchGuard(primaries, limits, local, outcome, session=session, batch=self.batch, line=self._line)
             watching = self._watchdog.watching(session, deadline, leave_for_a_stuck_block)
             with watching, outcome.watching(session.db), closing(guard):
@@ -257,6 +260,10 @@ class SharedConnection:
         with self._observer.in_use():  # first, because the writer's own statements would touch it
             may_be_reset = self._observer.ask(partial(is_untouched, self._writer.node_id, session.db), deadline)
         guard.check()
+        session.server = server_of(session.db)
+        if session.server != self._server:  # it may have lost entries, so rule 4 must ask the other primaries
+            self._server = session.server
+            self.batch.replace(range(0))
         session.begin(self.batch.unused, self._writer.limits.silence, may_be_reset=may_be_reset)
 
     def _reset_session(self, deadline: float, silence: float | None) -> None:

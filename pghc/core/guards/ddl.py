@@ -16,15 +16,17 @@ from ..connections import connected, query
 from ..errors import NotCommitted, SetupError
 from ..support.opening import Connection
 from ..support.redaction import redacted
-from ..support.subscriptions import read_note
-from .confirmed import asking_in_block
 from .names import LOCAL_SCHEMA, family, is_named, names
 from .primaries import Primaries
+from .timers import heartbeat
 
 #: A condition on pg_class. The catalogs have fixed oids below those that initdb gives out.
 IS_CATALOG = "oid < 10000 and relkind = 'r'"
 
 LARGE_OBJECTS = "pg_largeobject"
+
+#: Below any sensible ``idle_timeout``.
+HEARTBEAT_SECONDS = 0.05
 
 #: The schemas that need not be equal in all regions.
 _NOT_SHARED = f"^(pg_temp_|pg_toast|{LOCAL_SCHEMA}$)"
@@ -158,7 +160,10 @@ def _compare_with_another_session(primaries: Primaries, catalogs: list[WrittenCa
 def _another_session(primaries: Primaries) -> Iterator[Connection]:
     """A second connection to the writer's primary. It sees the catalog as it was before the block."""
     try:
-        with asking_in_block(primaries), connected(primaries.connect, primaries.node_id, primaries.deadline) as outside:
+        with (
+            heartbeat(primaries.db, HEARTBEAT_SECONDS),  # the transaction must not count as idle meanwhile
+            connected(primaries.connect, primaries.node_id, primaries.deadline) as outside,
+        ):
             primaries.check_other(outside, primaries.node_id)
             yield outside
     except psycopg.OperationalError as error:
@@ -177,6 +182,6 @@ def _read(db: Connection, statement: str, local: Collection[str]) -> dict[str, s
 def _refusal(primaries: Primaries, what: str) -> SetupError:
     return SetupError(
         f"{primaries.node_id}: the block {what}, and Postgres replicates no DDL. Nothing was committed. "
-        f"Run it in all regions with {read_note(primaries.db).tool}. If it is a table of this region alone, name it in "
-        "the writer's `local`."
+        f"Run it in all regions with {primaries.record.tools.migrate}. If it is a table of this region alone, name it "
+        "in the writer's `local`."
     )

@@ -11,18 +11,19 @@ from psycopg.adapt import AdaptersMap
 from ..chain import Row
 from ..connections import connected, query
 from ..errors import NotCommitted
-from ..support.checks import check_sequencer, not_nested, still_open
+from ..support.checks import check_sequencer, not_nested
 from ..support.opening import Connect, Connection
 from ..support.protocols import Numbers
 from ..support.redaction import redacted
 from .arguments import DEAD_SHARE_OF_PATIENCE, Limits, check_arguments
 from .awaiting import LOOK_SECONDS, Cancelled, cancellable, is_cancellable, leave_if_cancelled
+from .commits import guarded_transaction, still_open
 from .outcome import CommitProgress
 from .owners import Owners, announce, claim
 from .primaries import Primaries
 from .second_copy import second_copy
 from .stalls import UNKNOWN, Stalls, log
-from .tables import Tables
+from .tables import LAST_LOOK, Tables
 
 
 class _WriterArguments(Protocol):
@@ -90,7 +91,7 @@ class TransactionGuard:
         self._deadline = primaries.deadline
         self._limits = limits
         self._outcome = outcome
-        self._owners = Owners(self._sequencer, primaries.open, self._deadline)
+        self._owners = Owners(primaries)
         self._stalls = outcome.stalls
         self._listening = False
         self._taken_before = 0
@@ -102,9 +103,9 @@ class TransactionGuard:
         self._start = self._primaries.begin(self._limits.idle_timeout)
         self._waits_for_zookeeper()
         check_sequencer(self._sequencer, self._node_id, self._start.last.zk_id, self.seconds_left())
-        others = self._primaries.check_own(self._start)
+        self._primaries.check_own(self._start)
         self._stalls.end_wait(self._outcome)
-        self._tables.prepare(self._start.subscriptions, others)
+        self._tables.prepare()
 
     def close(self) -> None:
         if self._outcome.number is not None:  # otherwise the error will name the wait
@@ -192,6 +193,10 @@ class TransactionGuard:
     def _waits_for_entry(self, number: int, so_far: str) -> None:
         self._stalls.wait(self._outcome, f"entry {number}", so_far)
 
+    def transaction(self) -> AbstractContextManager[None]:
+        """A transaction on ``db`` that the user's statements cannot commit."""
+        return guarded_transaction(self.db)
+
     @contextmanager
     def block(self, entry: Row) -> Iterator[None]:
         """Surrounds the user's statements, and then checks that they may commit."""
@@ -202,6 +207,7 @@ class TransactionGuard:
         with self.db.transaction(), still_open(self.db, self._node_id), _own_adapters(self.db):
             yield
         self._prepare_commit()
+        self._outcome.committing = True
 
     def _note_block(self, number: int) -> None:
         self._stalls.continues(self._outcome, number)
@@ -209,7 +215,8 @@ class TransactionGuard:
     def _prepare_commit(self) -> None:
         """Check that the block's changes will replicate, and make the commit wait for the disk."""
         self._tables.check()
-        self._outcome.prepare_commit(self.db)
+        [last_look] = query(self.db, f"select {LAST_LOOK}")
+        self._tables.check_last(*last_look)
 
     def too_late(self, number: int) -> NotCommitted:
         """The error for a writer whose ``number`` another writer has filled."""
@@ -218,7 +225,7 @@ class TransactionGuard:
 
     def second_copy(self) -> AbstractContextManager[None]:
         """Surrounds the transaction, and waits afterwards until a replica or another region has flushed it."""
-        return second_copy(self.db, self._outcome, self._deadline)
+        return second_copy(self.db, self._outcome, self._primaries.record, self._deadline)
 
     # Rule 4
 
@@ -233,6 +240,7 @@ class TransactionGuard:
                 self._stalls.found_cause(self._outcome, cause)
             elif cause and entry.node_id != self._node_id:  # otherwise the entry has just arrived
                 self._stalls.suspect(self._outcome, cause, asked)
+            self._owners.refuse_if_lost(entry, there)
             yield there
 
     def note_filled(self, entry: Row, *more: Row) -> None:

@@ -10,6 +10,7 @@ import psycopg
 
 from ..connections import query
 from ..support.opening import Connect, Connection
+from ..support.poolers import refuse_pooler
 from ..support.redaction import redacted
 from ..support.statements import NAME_SESSION
 from .arguments import Limits
@@ -68,6 +69,7 @@ class Observer:
             if time.monotonic() >= deadline:  # a new connection would add its connect_timeout
                 raise TimeoutError("the primary did not answer in time")
             self._session = self._open()
+            self._run(self._session, partial(refuse_pooler, name=self._node_id), deadline)
             self._run(self._session, lambda db: query(db, f"select {NAME_SESSION}"), deadline)
             return self._run(self._session, question, deadline)
         finally:

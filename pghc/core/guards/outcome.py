@@ -6,11 +6,9 @@ from dataclasses import dataclass
 
 import psycopg
 
-from ..connections import query
 from ..errors import MaybeCommitted, NotCommitted, OrderError
 from ..support.opening import Connection
 from ..support.redaction import redacted
-from ..support.statements import FLUSH_AT_COMMIT
 from .awaiting import Cancelled
 from .stalls import Stalls
 
@@ -25,14 +23,6 @@ class CommitProgress:
     stalls: Stalls
     number: int | None = None  # set when the user's block begins
     committing: bool = False
-
-    def prepare_commit(self, db: Connection) -> None:
-        """Make the commit wait for the disk, and record that it begins.
-
-        Call this last in the transaction. It then overrides the server, the database, the role and the block.
-        """
-        query(db, FLUSH_AT_COMMIT)
-        self.committing = True
 
     @contextmanager
     def connecting(self) -> Iterator[None]:

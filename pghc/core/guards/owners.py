@@ -1,19 +1,23 @@
-"""Lets rule 4 fill many numbers quickly when a process with many waiting threads dies.
+"""Looks at a number's owner before rule 4 fills it: whether its writer is dead, and whether the owner has lost it.
 
 A writer holds an advisory lock on its number, which Postgres releases when the writer's session ends. After one number
 turns out to have no lock, a waiting writer has no patience with the other such numbers of that primary. A wrong guess
 only costs a retry, because the primary key still decides.
+
+A primary that was restored from a snapshot looks unchanged, and a filled entry has the same hash as the lost one. But
+an entry reaches other primaries only from its owner. So if one of them has it, and the owner then lacks it, it is lost.
 """
 
 import time
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from typing import NamedTuple
 
 from ..chain import Row, successor
 from ..connections import last_entry, query
+from ..errors import SetupError
 from ..support.opening import Connection
-from ..support.protocols import Numbers
+from .primaries import Primaries
 from .stalls import Suspicion
 
 #: The first keys of the locks. The second key is the writer's number, or the last one before it asks for its own.
@@ -83,15 +87,15 @@ class _LiveOwners(NamedTuple):
 class Owners:
     """A waiting writer's knowledge of which earlier writers are dead, and its connections to their primaries."""
 
-    def __init__(
-        self, sequencer: Numbers, open_primary: Callable[[str], AbstractContextManager[Connection]], deadline: float
-    ) -> None:
+    def __init__(self, primaries: Primaries) -> None:
         self.cause: str | Suspicion | None = None  # why the entry is missing, if `primary` has just asked its owner
         self._last_visit = 0  # the number for which `primary` was last called
-        self._sequencer = sequencer
-        self._open_primary = open_primary
-        self._deadline = deadline
+        self._primaries = primaries
+        self._sequencer = primaries.sequencer
+        self._deadline = primaries.deadline
         self._surveys: dict[str, _LiveOwners] = {}
+        self._latest: dict[Connection, _LiveOwners] = {}
+        self._peers_ends: dict[Connection, dict[str, int]] = {}  # a restore would end that connection to the owner
         self._connections = ExitStack()
 
     def close(self) -> None:
@@ -119,10 +123,10 @@ class Owners:
         is_repeated, self._last_visit = entry.zk_id == self._last_visit, entry.zk_id
         with ExitStack() as stack:
             kept = self._surveys.get(entry.node_id)
-            there = kept.connection if kept else stack.enter_context(self._open_primary(entry.node_id))
+            there = kept.connection if kept else stack.enter_context(self._primaries.open(entry.node_id))
             try:
                 if not (kept and kept.is_dead(entry.zk_id)):
-                    survey = self._read_live_owners(there)
+                    survey = self._latest[there] = self._read_live_owners(there)
                     self.cause = survey.why_missing(entry.zk_id, entry.node_id)
                     if survey.is_dead(entry.zk_id):
                         self._surveys[entry.node_id] = survey
@@ -133,6 +137,20 @@ class Owners:
             except BaseException:
                 self._surveys.pop(entry.node_id, None)
                 raise
+
+    def refuse_if_lost(self, entry: Row, there: Connection) -> None:
+        """Raise `SetupError` if another primary has ``entry``, and its owner lacks it. ``there`` is from `primary`."""
+        survey = self._latest[there]
+        if survey.last_entry >= entry.zk_id or entry.zk_id in survey.alive:
+            return
+        if there not in self._peers_ends:
+            self._peers_ends[there] = self._primaries.last_entries(except_of=entry.node_id)
+        having = [peer for peer, end in self._peers_ends[there].items() if end >= entry.zk_id]
+        if having and last_entry(there).zk_id < entry.zk_id:
+            raise SetupError(
+                f"{entry.node_id} has lost its transaction {entry.zk_id}, which {min(having)} has, as after a restore. "
+                "Nothing was committed. Stop all writers, and recover as from a lost disk."
+            )
 
     def _read_live_owners(self, there: Connection) -> _LiveOwners:
         taken = self._sequencer.last(self._deadline - time.monotonic())  # first: a writer locks before it asks

@@ -1,7 +1,7 @@
 """What the node at a sequencer's path holds, and which paths are refused.
 
-Rule 4 is safe only if all writers mean the same primary by one node_id. So ``schema.sql`` gives each primary a random
-id, and the node's data records the id that each node_id had in its first transaction.
+Two chains must not share a path, because each would fill the other's numbers. So ``schema.sql`` gives each primary a
+random id, and the node's data records the id that each node_id had in its first transaction.
 """
 
 import json
@@ -41,36 +41,30 @@ def create(zookeeper: KazooClient, path: str, timeout: float) -> None:
         with suppress(zk.NodeExistsError):
             request(partial(zookeeper.create_async, path, MARK + b"{}", makepath=True))
     except zk.NoNodeError as error:
-        if stat:
-            raise  # another client has just deleted the parent
-        # kazoo creates a chroot only if its parent exists
-        what = f"ZooKeeper has no node {zookeeper.chroot}, which is the client's chroot"
-        raise SetupError(f"{what}. Nothing was created. Correct the hosts, or {_create_chroot(zookeeper)}.") from error
+        what = f"ZooKeeper lacks a parent of {path}, such as the client's chroot"
+        raise SetupError(f"{what}. Nothing was created. Correct the hosts, or create that node.") from error
 
 
-def lost(zookeeper: KazooClient, path: str, timeout: float) -> SetupError:
+def lost(path: str) -> SetupError:
     """The error for a sequencer's node that no longer exists."""
-    what, remedy = f"ZooKeeper has lost {path}", "Stop all writers"
-    if not ask(zookeeper, "/", partial(zookeeper.exists_async, "/"), timeout):
-        what += f", and the client's chroot {zookeeper.chroot}"
-        remedy += f", {_create_chroot(zookeeper)}"
-    return SetupError(f"{what}. Nothing was committed. {remedy}, and call restore_zookeeper().")
+    what = f"ZooKeeper has lost {path}"
+    return SetupError(f"{what}. Nothing was committed. Stop all writers, and call restore_zookeeper().")
 
 
 @contextmanager
-def needed(zookeeper: KazooClient, path: str, timeout: float) -> Iterator[None]:
+def needed(path: str) -> Iterator[None]:
     """Surrounds a request that fails if the sequencer's node is `lost`."""
     try:
         yield
     except zk.NoNodeError as error:
-        raise lost(zookeeper, path, timeout) from error
+        raise lost(path) from error
 
 
 def known_ids(zookeeper: KazooClient, path: str, timeout: float, new: Ids) -> Ids:
     """The recorded ids, after adding those of ``new`` whose node_id has none yet."""
     request = _requester_with_timeout(zookeeper, path, timeout)
     while True:
-        with needed(zookeeper, path, timeout):
+        with needed(path):
             data, stat = request(partial(zookeeper.get_async, path))
         if data and not data.startswith(MARK):
             return {}  # the user's own data stays
@@ -126,10 +120,6 @@ def delete(zookeeper: KazooClient, path: str, nodes: list[str], timeout: float) 
             raise SetupError(f"{what}. Some numbers remain. Allow the client to delete, and keep nothing below them.")
         existing = {f"{path}/{name}" for name in request(partial(zookeeper.get_children_async, path))}
         remaining = [node for node in remaining if node in existing]
-
-
-def _create_chroot(zookeeper: KazooClient) -> str:
-    return f"run ensure_path({zookeeper.chroot!r}) on a client without a chroot"
 
 
 def _first_failure(results: list[object]) -> Exception | None:

@@ -15,10 +15,10 @@ from psycopg.rows import tuple_row
 from ..connections import query
 from ..errors import SetupError
 from ..support.opening import Connect, Connection, open_connection
+from ..support.record import NO_RECORD
 from ..support.sockets import hang_up
 from ..support.statements import tighten
 from .owners import statement_to_own
-from .second_copy import server_of
 
 #: Removes all that a block can leave in a session, except settings, locks and prepared statements.
 CLEAR = "close all; unlisten *; discard temp; discard sequences"
@@ -39,6 +39,7 @@ class WriterSession:
         self.is_reusable = False
         self.is_hung_up = False
         self.server = ""  # see second_copy.py
+        self.record = NO_RECORD  # of this batch
         self.checked_footprints: set[str] = set()  # of this batch; see tables.py
         self._restore = ""
         self._prepared: set[tuple[str, ...]] = set()
@@ -85,7 +86,6 @@ class WriterSession:
 
     def begin(self, numbers: range, silence: float, *, may_be_reset: bool) -> None:
         """Record the state that each block will get, and prepare the first turn as `reset` does a later one."""
-        self.server = server_of(self.db)
         if not may_be_reset:  # only connect() can make that state again
             self._run(_idle_timeout_sql(silence), statement_to_own(numbers, release_others=False))
             return
@@ -115,14 +115,18 @@ class WriterSession:
     def lend(self) -> Iterator[Connection]:
         """A second object for this connection. Only that object and its cursors are closed after the block.
 
-        A statement on it would otherwise run in another caller's transaction, or outside the order.
+        A statement on it would otherwise run in another caller's transaction, or outside the order. The handlers that
+        a block adds are removed, because they would get that caller's notices.
         """
+        handlers = self.db._notice_handlers, self.db._notify_handlers  # psycopg has no public way to list them
+        self.db._notice_handlers, self.db._notify_handlers = handlers[0].copy(), handlers[1].copy()
         lent = copy.copy(self.db)
         try:
             self.db.prepare_threshold = None  # a prepared statement would keep its types after a migration
             yield lent
         finally:
             lent.pgconn = _CLOSED
+            self.db._notice_handlers, self.db._notify_handlers = handlers
             self.db.prepare_threshold = self._prepare_threshold
 
     def _clear(self, numbers: range, silence: float | None) -> set[tuple[str, ...]]:

@@ -15,22 +15,21 @@ from psycopg import errors
 from psycopg.pq import TransactionStatus
 from psycopg.rows import TupleRow, tuple_row
 
-from ..errors import MaybeCommitted, NotCommitted, SetupError
+from ..errors import MaybeCommitted, NotCommitted, OrderError, SetupError
 from ..support.checks import check_table
+from ..support.poolers import refuse_pooler
 from ..support.sockets import cut_off
 from ..support.statements import FLUSH_AT_COMMIT, HAS_ORIGIN, OWN_ORIGIN, reset_origin
-from ..support.subscriptions import leave_notes
+from .approve import record_setup
 from .catalog import CHANGE_LOCK, LAB_SCHEMA, SAME_TEXT_EVERYWHERE, literal, milliseconds
 from .check import check_arguments, check_setup
-from .report import Problem, Report, ReportAfterChange, first_line, listed
+from .report import UNCHANGED, Problem, Report, ReportAfterChange, first_line, listed
 
 Connection = psycopg.Connection[Any]
 
 #: How long the primaries get to reach the same entry, and how often they are asked.
 CATCH_UP_SECONDS = 60.0
 POLL_SECONDS = 0.1
-
-UNCHANGED = "Nothing was changed"
 
 #: White space and comments, except nested ones.
 BLANK = r"(?:\s|--[^\n]*+|/\*(?:(?!/\*|\*/)[\s\S])*\*/)*"
@@ -60,7 +59,7 @@ SETTINGS = """select name, setting from pg_settings
 
 LAST_ENTRY = "select coalesce(max(zk_id), 0) from public.chain"
 
-SUBSCRIPTIONS = """select quote_ident(subname), subenabled and suborigin = 'none'
+SUBSCRIPTIONS = """select quote_ident(subname), subenabled and lower(suborigin) = 'none'
     from pg_subscription s join pg_subscription_rel on srsubid = s.oid and srrelid = 'public.chain'::regclass
     order by 1"""
 
@@ -118,18 +117,18 @@ def change_schema(
     lock_timeout: float = 5.0,
     partial: bool = False,
 ) -> Report:
-    """Run ``ddl`` on all ``primaries`` or on none, and refresh their subscriptions. Returns `check_setup`'s report.
+    """Run ``ddl`` on all ``primaries`` or on none, refresh their subscriptions, and end as `approve_setup` does.
 
     ``primaries`` has a superuser's connection in autocommit for each node_id. ``ddl`` is SQL, or a list of such texts.
     It may change rows if all primaries get the same ones, except in the ``local`` tables. ``timeout`` limits the whole
     change, and ``lock_timeout`` each wait for a lock, in seconds. ``partial``: the primaries that are not given have
-    the change already.
+    the change already. Call `approve_setup` with all of them afterwards.
 
     An error of the SQL is raised as it is. Then nothing was changed, as after `SetupError` and `NotCommitted`.
     `MaybeCommitted` names the primaries whose commit is in doubt.
 
     All of ``ddl`` runs in one transaction, with each connection's own settings. A text may begin with ``BEGIN;`` and
-    end with ``COMMIT;``. An empty one only refreshes the subscriptions. Before the commit, a checksum reads each table
+    end with ``COMMIT;``. An empty one only refreshes and approves. Before the commit, a checksum reads each table
     that was changed, and readers of an altered table wait meanwhile. A migration that fails can still move a sequence.
     Each server needs room for one more replication origin. Any other subscriber with ``origin = none`` misses the rows
     that the migration writes.
@@ -163,8 +162,8 @@ def change_schema(
         problems: list[Problem] = []
         for node in nodes:
             problems += _refresh(node)
-        with suppress(psycopg.Error):  # without the notes, the writers ask the primaries themselves
-            leave_notes(primaries)
+    if not partial:
+        problems += _approve(primaries, local)
     report = check_setup(primaries, local=local)
     return ReportAfterChange(report.nodes, (*problems, *report.problems))
 
@@ -200,6 +199,7 @@ def _check_arguments(nodes: list[ChangeTarget], local: Collection[str], lock_tim
 
 def _check_primary(node: ChangeTarget) -> None:
     """Check the table chain, and refuse a subscription to it that is disabled or lacks ``origin = none``."""
+    refuse_pooler(node.db, node.name)
     check_table(node.db, node.name)
     for subscription, is_usable in node.run(SUBSCRIPTIONS):
         if not is_usable:
@@ -244,6 +244,7 @@ def _one_at_a_time(node: ChangeTarget) -> Iterator[None]:
 @contextmanager
 def not_replicated(node: ChangeTarget) -> Iterator[None]:
     """Give this session's transactions an origin. A subscription with origin = none then fetches none of their rows."""
+    refuse_pooler(node.db, node.name)
     [(name, has_origin)] = node.run(f"select {OWN_ORIGIN}, {HAS_ORIGIN}")
     if has_origin:
         reset_origin(node.db, node.name)
@@ -416,7 +417,7 @@ def _partial_commit_message(what: str, committed: list[str]) -> str:
     return (
         f"The commit {what}, and succeeded on {listed(committed) or 'no other primary'}. "
         "Keep the writers stopped. Call change_schema() with partial=True and only the primaries that lack the "
-        "change, and then run the repairs of check_setup() with all."
+        "change. Then run the repairs of check_setup() with all, and call approve_setup()."
     )
 
 
@@ -431,3 +432,12 @@ def _refresh(node: ChangeTarget) -> Iterator[Problem]:
     except psycopg.Error as error:
         what = f"The change is committed, but a subscription could not be refreshed: {first_line(error)}."
         yield Problem(node.name, "unreplicated", f"{what} Remove the cause, and run the repairs of check_setup().")
+
+
+def _approve(primaries: Mapping[str, Connection], local: Collection[str]) -> Iterator[Problem]:
+    """Approve the new set-up. Yields a problem if that fails, because an error would say that nothing has changed."""
+    try:
+        record_setup(primaries, local, timeout=CATCH_UP_SECONDS)
+    except OrderError as error:
+        why = str(error).replace(f" {UNCHANGED}.", "")
+        yield Problem(next(iter(primaries)), "approval", f"The change is committed, but not approved. {why}")

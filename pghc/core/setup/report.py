@@ -1,4 +1,4 @@
-"""The result of `check_setup` and `change_schema`."""
+"""The result of `check_setup`, `approve_setup` and `change_schema`."""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from ..support.redaction import redacted
+
+UNCHANGED = "Nothing was changed"
 
 
 class Problem(NamedTuple):
@@ -17,7 +19,10 @@ class Problem(NamedTuple):
     The kinds are:
 
     - server, version: a replica, Postgres before 16 or after 19, ``wal_level``, too few workers, slots or origins
+    - approval: the record of `approve_setup` is missing or out of date, or it would refuse these primaries
     - identity, chain: a primary's id, or the table ``chain`` with its key and trigger, is missing or wrong
+    - entries: a primary lacks an entry that its subscriptions will never bring
+    - pooler: the connection leads to a pooler, and is no `SessionPooled`
     - subscription, stopped, slot: a subscription is missing, has a wrong option, does not run, or has lost its slot
     - publication, unreplicated: a table, action, row or column does not replicate, or a local table or sequence does
     - difference: the primaries differ in tables, columns, constraints, indexes, functions, encoding or locale
@@ -71,6 +76,13 @@ class ReportAfterChange(Report):
 
     def __repr__(self) -> str:
         return f"The change is committed. {super().__repr__()}"
+
+
+class ReportAfterApproval(Report):
+    """A report that first says that the set-up is approved, although it may have problems."""
+
+    def __repr__(self) -> str:
+        return f"The set-up is approved. {super().__repr__()}"
 
 
 def listed(names: Iterable[str]) -> str:

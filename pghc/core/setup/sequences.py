@@ -3,9 +3,9 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import combinations
-from math import gcd
 from typing import NamedTuple
 
+from ..support.record import Values
 from .catalog import PrimaryCatalog, literal
 from .report import Problem, listed
 from .rows import FilledColumn, RelationRow, SequenceRow
@@ -27,37 +27,62 @@ class SequenceCopy(NamedTuple):
     next: int
     taken: bool  # a row has one of its future values
 
-    @property
-    def remaining(self) -> tuple[int, int]:
-        """The lowest and the highest value that it can still give out."""
-        sequence = self.sequence
+    def values(self, *, from_start: bool = False) -> Values:
+        """The values that it can still give out. ``from_start``: also those that a restart would bring back."""
+        sequence, step = self.sequence, abs(self.sequence.step)
         if sequence.cycle:
-            return sequence.minimum, sequence.maximum
-        return (self.next, sequence.maximum) if sequence.step > 0 else (sequence.minimum, self.next)
+            return Values(sequence.minimum, sequence.maximum, 1, 0)
+        firsts = [self.next, sequence.start] if from_start else [self.next]
+        if sequence.step > 0:
+            return Values(min(firsts), sequence.maximum, step, self.next % step)
+        return Values(sequence.minimum, max(firsts), step, self.next % step)
 
 
 def check_sequences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
-    copies_by_purpose: defaultdict[str, dict[PrimaryCatalog, SequenceCopy]] = defaultdict(dict)
     for primary in primaries:
-        readable = []
-        for sequence in primary.sequences:
-            if not _feeds_replicated_table(primary, sequence):
-                continue
+        for sequence in _shared_sequences(primary):
             if grants := _missing_grants(primary, sequence):
                 role = primary.server.role
                 what = f"The role {role} may not read the sequence {sequence.name}, or all rows that use it."
                 yield primary.problem("unchecked", f"{what} Grant that, or check as a superuser.", *grants)
+    for copies in _copies_by_purpose(primaries):
+        yield from _check_copies(copies, primaries)
+
+
+def own_values(primaries: Sequence[PrimaryCatalog]) -> Iterator[tuple[SequenceCopy, Values]]:
+    """Each sequence whose values no other primary can give out, with those values."""
+    for copies in _copies_by_purpose(primaries):
+        if not _collide(copies):
+            from_start = not _collide(copies, from_start=True)
+            for copy in copies:
+                yield copy, copy.values(from_start=from_start)
+
+
+def _copies_by_purpose(primaries: Sequence[PrimaryCatalog]) -> list[list[SequenceCopy]]:
+    """The copies of each sequence that can be read on all primaries that have it."""
+    copies: defaultdict[str, dict[PrimaryCatalog, SequenceCopy]] = defaultdict(dict)
+    unreadable = set()
+    for primary in primaries:
+        readable = []
+        for sequence in _shared_sequences(primary):
+            if _missing_grants(primary, sequence):
+                unreadable.add(_purpose(primary, sequence))
             else:
                 readable.append(sequence)
         for copy in _read_copies(primary, readable):
-            copies_by_purpose[_purpose(copy)][primary] = copy
-    for copies in copies_by_purpose.values():
-        yield from _check_copies(list(copies.values()), primaries)
+            copies[_purpose(primary, copy.sequence)][primary] = copy
+    return [list(found.values()) for purpose, found in copies.items() if purpose not in unreadable]
+
+
+def _collide(copies: list[SequenceCopy], *, from_start: bool = False) -> bool:
+    """Whether two of the copies can give out a common value."""
+    values = [copy.values(from_start=from_start) for copy in copies]
+    return any(one.overlap(other) for one, other in combinations(values, 2))
 
 
 def _check_copies(copies: list[SequenceCopy], primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
     """Report the copies of one sequence if any two collide. Otherwise report those that will repeat a row's value."""
-    collide = any(_collide(one, other) for one, other in combinations(copies, 2))
+    collide = _collide(copies)
     for copy in copies:
         primary, sequence = copy.primary, copy.sequence
         if collide:
@@ -77,12 +102,16 @@ def _feeds_replicated_table(primary: PrimaryCatalog, sequence: SequenceRow) -> b
     return not sequence.columns or any(column.table in primary.tables for column in sequence.columns)
 
 
-def _purpose(copy: SequenceCopy) -> str:
+def _shared_sequences(primary: PrimaryCatalog) -> list[SequenceRow]:
+    return [sequence for sequence in primary.sequences if _feeds_replicated_table(primary, sequence)]
+
+
+def _purpose(primary: PrimaryCatalog, sequence: SequenceRow) -> str:
     """The column that a sequence fills, or else its name. ``t_id_seq`` here may be ``t_id_seq1`` there."""
-    for column in copy.sequence.columns:
-        if column.table in copy.primary.tables:
+    for column in sequence.columns:
+        if column.table in primary.tables:
             return f"{column.table}.{column.name}"
-    return copy.sequence.name
+    return sequence.name
 
 
 def _number_columns(primary: PrimaryCatalog, sequence: SequenceRow) -> list[FilledColumn]:
@@ -111,6 +140,8 @@ def _missing_grants(primary: PrimaryCatalog, sequence: SequenceRow) -> list[str]
 
 def _read_copies(primary: PrimaryCatalog, sequences: list[SequenceRow]) -> Iterator[SequenceCopy]:
     """Read the current state of each sequence on this primary."""
+    if not sequences:
+        return
     states = primary.ask_all([_state_query(primary, sequence) for sequence in sequences])
     for sequence, [state] in zip(sequences, states, strict=True):
         yield SequenceCopy(primary, sequence, state["next"], state["taken"])
@@ -123,16 +154,6 @@ def _state_query(primary: PrimaryCatalog, sequence: SequenceRow) -> str:
     for key in _key_columns(primary, sequence):
         conditions.append(TAKEN.format(table=key.table, column=key.name, low=low, high=high, step=sequence.step))
     return STATE.format(name=sequence.name, step=sequence.step, taken=" or ".join(conditions) or "false")
-
-
-def _collide(one: SequenceCopy, other: SequenceCopy) -> bool:
-    """Whether two copies can give out a common value. 1, 4, 7, ... never meets 2, 5, 8, ..., but it meets 2, 4, 6."""
-    (low, high), (other_low, other_high) = one.remaining, other.remaining
-    if max(low, other_low) > min(high, other_high):
-        return False
-    if one.sequence.cycle or other.sequence.cycle:
-        return True
-    return (one.next - other.next) % gcd(one.sequence.step, other.sequence.step) == 0
 
 
 def _interleave_sql(copy: SequenceCopy, *, place: int, count: int) -> tuple[str, str]:

@@ -15,7 +15,7 @@ SPARE = 4
 SECONDS_PER_UNIT = {"us": 1e-6, "ms": 1e-3, "s": 1, "min": 60, "h": 3600, "d": 86_400}
 
 
-def _is_off(value: str) -> bool:
+def is_off(value: str) -> bool:
     """Whether a setting is off, in any spelling that ALTER ROLE accepts, such as "false" or "0ms"."""
     return value in ("off", "of", "false", "f", "no", "n") or bool(re.fullmatch(r"0+ *[a-z]*", value))
 
@@ -42,7 +42,7 @@ class _SettingRule(NamedTuple):
 
 
 FOR_SERVERS = [
-    _SettingRule("wal_level", "logical", "server", "No other primary can subscribe to this one", needs_restart=True),
+    _SettingRule("wal_level", "logical", "server", "The subscriptions need logical decoding", needs_restart=True),
     _SettingRule("fsync", "on", "durability", "A power failure can lose acknowledged transactions"),
     _SettingRule("full_page_writes", "on", "durability", "A power failure can damage the data on most file systems"),
     _SettingRule("max_slot_wal_keep_size", "-1", "slot-limit", "After a long outage, a link can lose transactions"),
@@ -60,10 +60,10 @@ FOR_WRITERS = [
         good="on",
         kind="durability",
         effect="A crash can lose what this role commits without a writer",
-        accepts=lambda value: not _is_off(value),
+        accepts=lambda value: not is_off(value),
     ),
     _SettingRule(
-        "default_transaction_read_only", good="off", kind="role", effect="A writer cannot write", accepts=_is_off
+        "default_transaction_read_only", good="off", kind="role", effect="A writer cannot write", accepts=is_off
     ),
     _SettingRule(
         "session_replication_role",
@@ -93,7 +93,7 @@ FOR_SUBSCRIBERS = [
         good="0",
         kind="time-out",
         effect="A subscription cannot get past a transaction that takes longer to apply",
-        accepts=_is_off,
+        accepts=is_off,
     ),
 ]
 

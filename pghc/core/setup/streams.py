@@ -5,9 +5,6 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-import psycopg
-from psycopg.conninfo import conninfo_to_dict
-
 from ..support.redaction import redacted
 from .catalog import CHAIN, PrimaryCatalog
 from .report import Problem, listed
@@ -43,7 +40,7 @@ def find_streams(
     no slot anywhere, it comes from the primary that is left over.
     """
     subscriptions = _relevant_subscriptions(target)
-    candidates = {subscription.name: _possible_sources(target, subscription, sources) for subscription in subscriptions}
+    candidates = {each.name: _sources_with_slot(target, each, sources) for each in subscriptions}
     assigned = {found[0] for found in candidates.values() if len(found) == 1}
     without_slot = [subscription for subscription in subscriptions if not candidates[subscription.name]]
     for subscription in subscriptions:
@@ -54,8 +51,10 @@ def find_streams(
             found = [source for source in found if source not in assigned]
         if len(found) > 1:
             what = f"The check cannot tell which primary the subscription {subscription.name} comes from."
-            yield target.problem("unchecked", f"{what} It assumes {found[0].node}. Check again when the link runs.")
-        if found:
+            repair = [] if subscription.enabled else [f"alter subscription {subscription.name} enable"]
+            advice = "Check again when it runs, or give each slot a name that no other primary uses."
+            yield target.problem("unchecked", f"{what} {advice}", *repair)
+        elif found:
             assigned.add(found[0])
             yield ReplicationStream(found[0], target, subscription)
         elif complete and subscription.tables:
@@ -76,26 +75,6 @@ def _relevant_subscriptions(target: PrimaryCatalog) -> list[Subscription]:
     return sorted(relevant, key=lambda one: (CHAIN not in one.tables, not one.enabled, one.oid))
 
 
-def _possible_sources(
-    target: PrimaryCatalog, subscription: Subscription, sources: Sequence[PrimaryCatalog]
-) -> list[PrimaryCatalog]:
-    """The primaries that a subscription may come from. Where the slot leaves doubt, its address and name decide.
-
-    For example, if two primaries have an idle slot of its name, ``from_us_east`` is taken to come from us-east.
-    """
-    with_slot = _sources_with_slot(target, subscription, sources)
-    if len(with_slot) == 1:
-        return with_slot
-    address = _address(target, subscription)
-    at_address = []
-    for source in with_slot or sources:
-        if address == (source.db.info.host, source.db.info.port, source.server.dbname):
-            at_address.append(source)
-    name = subscription.bare_name.replace("-", "_")
-    in_name = [source for source in with_slot if source.node.replace("-", "_") in name]
-    return at_address or in_name or with_slot
-
-
 def _sources_with_slot(
     target: PrimaryCatalog, subscription: Subscription, sources: Sequence[PrimaryCatalog]
 ) -> list[PrimaryCatalog]:
@@ -109,18 +88,6 @@ def _sources_with_slot(
         elif slot and slot.reader not in readers_here:
             free.append(source)
     return read_by_it or free
-
-
-def _address(target: PrimaryCatalog, subscription: Subscription) -> tuple[object, int, object] | None:
-    """Host, port and database of a subscription. Only a superuser may read them, because a password can follow."""
-    rows = target.ask_if_allowed(f"select subconninfo from pg_subscription where oid = {subscription.oid}")  # noqa: S608
-    if not rows:
-        return None
-    try:
-        parts = conninfo_to_dict(rows[0]["subconninfo"])
-        return parts.get("host"), int(parts.get("port") or 5432), parts.get("dbname", target.server.dbname)
-    except psycopg.ProgrammingError, ValueError:
-        return None
 
 
 def check_streams(streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
@@ -143,6 +110,30 @@ def check_streams(streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
         streams = waiting
         if streams:
             time.sleep(POLL_SECONDS)  # a worker sends no notification
+
+
+def report_missing_entries(primaries: Sequence[PrimaryCatalog], seconds: float | None = None) -> Iterator[Problem]:
+    """Wait until all have the newest entry, and report those that do not. ``seconds``: by default, their timeout."""
+    deadline = time.monotonic() + (primaries[0].timeout if seconds is None else seconds)
+    ends = {primary: end for primary in primaries if (end := last_entry(primary)) is not None}
+    newest = max(ends.values(), default=0)
+    late = {primary: end for primary, end in ends.items() if end < newest}
+    while late and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
+        late = {primary: end for primary in late if (end := last_entry(primary) or 0) < newest}
+    for primary, end in late.items():
+        having = next(other.node for other in ends if ends[other] == newest)
+        what = f"The primary lacks entry {end + 1}, which {having} has."
+        advice = "If its subscriptions run, it has lost or skipped that transaction. Then recover as from a lost disk."
+        yield primary.problem("entries", f"{what} {advice}")
+
+
+def last_entry(primary: PrimaryCatalog) -> int | None:
+    """The highest number in the chain: 0 if the chain is empty or missing, None if the server refuses the query."""
+    if CHAIN not in primary.tables:
+        return 0
+    rows = primary.ask_if_allowed("select coalesce(max(zk_id), 0) as last from public.chain")
+    return int(rows[0]["last"]) if rows else None
 
 
 def _read_workers(streams: Sequence[ReplicationStream]) -> dict[PrimaryCatalog, dict[int, WorkerRow]]:

@@ -4,7 +4,7 @@ import re
 import uuid
 from collections.abc import Collection, Iterator, Sequence
 
-from ..support.schema import order_trigger, schema_text, without_comments
+from ..support.schema import chain_trigger, schema_text, without_comments
 from .catalog import CHAIN, PrimaryCatalog
 from .report import Problem, listed
 from .rows import Identity, KeyRow, RelationKind, RelationRow
@@ -41,7 +41,7 @@ def check_chain(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
 
 
 def _check_order_trigger(primary: PrimaryCatalog) -> Iterator[Problem]:
-    expected = order_trigger()
+    expected = chain_trigger(ORDER_TRIGGER, "chain_in_order")
     enable = f"alter table {CHAIN} enable always trigger {ORDER_TRIGGER}"
     effect = "Transactions can arrive out of order."
     trigger = next((found for found in primary.triggers[CHAIN] if found.name == ORDER_TRIGGER), None)
@@ -63,7 +63,7 @@ def _check_primary_id(primary: PrimaryCatalog, first_with_id: dict[str, str]) ->
     comment = primary.server.comment or ""
     new_id = f"comment on table {CHAIN} is 'pghc primary {uuid.uuid4()}'"
     if not re.fullmatch(r"pghc primary \S+", comment):
-        what = "The primary has no id. A writer cannot notice a connect() that leads to the wrong primary."
+        what = "The primary has no id. A writer cannot notice a sequencer that belongs to another chain."
         yield primary.problem("identity", what, new_id)
     elif comment in first_with_id:
         what = f"The primary has the same id as {first_with_id[comment]}, as after a copy."

@@ -10,7 +10,7 @@ import psycopg
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
-from ..errors import MaybeCommitted, NotCommitted, SetupError
+from ..errors import SetupError
 from .protocols import Numbers
 from .statements import OBSTACLE, refuse_obstacle
 
@@ -28,6 +28,8 @@ def check_connection(db: object, node_id: str) -> None:
         what = f"connect({node_id!r}) returned None"
     elif not isinstance(db, psycopg.Connection):  # its text might be a connection string with a password
         what = f"connect({node_id!r}) returned an object of type {type(db).__name__}"
+    elif getattr(db, "_pool", None):  # psycopg has no public name for it
+        what = f"The connection to {node_id} belongs to psycopg_pool, whose next user would get the writer's settings"
     elif db.info.transaction_status != TransactionStatus.IDLE:
         what = f"connect({node_id!r}) returned a connection that is closed or in a transaction"
     else:
@@ -67,23 +69,6 @@ def not_nested(path: str) -> Iterator[None]:
         yield
     finally:
         _open_blocks.discard(mark)
-
-
-@contextmanager
-def still_open(db: psycopg.Connection[object], node_id: str) -> Iterator[None]:
-    """Raise an error if the block has ended the transaction itself, or has hidden a failed statement.
-
-    The writer would otherwise report a false outcome.
-    """
-    try:
-        yield
-    finally:
-        if db.info.transaction_status == TransactionStatus.IDLE:
-            what = f"{node_id}: the block ran COMMIT or ROLLBACK"
-            raise MaybeCommitted(f"{what}. A part of it may have committed out of order. Remove that statement.")
-    if db.info.transaction_status != TransactionStatus.INTRANS:
-        what = f"{node_id}: the block continued after a failed statement or a closed connection"
-        raise NotCommitted(f"{what}. Nothing was committed. Let the error end the block.")
 
 
 def _in_event_loop() -> bool:

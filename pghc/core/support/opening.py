@@ -12,6 +12,7 @@ from psycopg.rows import tuple_row
 
 from ..errors import SetupError
 from .checks import check_connection
+from .poolers import refuse_pooler
 from .redaction import may_show_connection_string, redacted
 from .statements import HAS_ORIGIN, LIMITS, NAME_SESSION, OBSTACLE, refuse_obstacle, reset_origin
 
@@ -28,31 +29,21 @@ _SERVER_DELAY_SECONDS = 1.0
 
 @contextmanager
 def open_connection(connect: Connect, node_id: str, given: Connection | None) -> Iterator[Connection]:
-    """A new connection, or the ``given`` one. It is closed at the end, also if it belongs to a pool."""
+    """A new connection, or the ``given`` one. It is closed at the end."""
     db = _call_connect(connect, node_id) if given is None else given
-    pool = _pool_to_return_to(db, was_given=given is not None)
-    try:
-        check_connection(db, node_id)
-    except SetupError:
-        if pool and given is None:
-            pool.putconn(db)
-        raise
+    check_connection(db, node_id)
     process = os.getpid()
     try:
         yield db
     finally:
-        if os.getpid() != process:
-            pass  # a forked child has dropped its writer, and the parent still uses the connection
-        elif pool:
-            db.pgconn.finish()  # close() could hand the writer's settings and locks to the pool's next user
-            pool.putconn(db)  # the pool opens another
-        else:
+        if os.getpid() == process:  # a forked child may drop its writer, while the parent still uses the connection
             db.close()
 
 
 def set_up(db: Connection, node_id: str, deadline: float) -> None:
     """Turn on autocommit and the server's timeouts, check the table ``chain``, and remove a leftover origin."""
     db.autocommit = True
+    refuse_pooler(db, node_id)
     seconds = max(deadline - time.monotonic(), 0) + _SERVER_DELAY_SECONDS
     milliseconds = str(round(1000 * seconds))
     cursor = psycopg.Cursor(db, row_factory=tuple_row)
@@ -86,14 +77,3 @@ def _comes_from_parsing(error: psycopg.Error) -> bool:
     """Whether psycopg raised the error while it read a connection string. Its text then quotes any part of that."""
     modules = [frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(error.__traceback__)]
     return psycopg.conninfo.__name__ in modules
-
-
-def _pool_to_return_to(db: object, *, was_given: bool) -> Any:
-    """The pool of psycopg_pool that expects ``db`` back from the writer, if any. psycopg has no public name for it.
-
-    The caller returns a connection that it has given to the writer, unless closing is that pool's way to return one.
-    """
-    pool = getattr(db, "_pool", None) if isinstance(db, psycopg.Connection) else None
-    if was_given and not getattr(pool, "close_returns", False):
-        return None
-    return pool

@@ -5,8 +5,8 @@ from importlib.resources import files
 from typing import NamedTuple
 
 
-class OrderTrigger(NamedTuple):
-    """The trigger of rule 3: the body of its function, and the statements that restore both."""
+class ChainTrigger(NamedTuple):
+    """A trigger of ``schema.sql``: the body of its function, and the statements that restore both."""
 
     body: str
     replace_function: str
@@ -22,9 +22,8 @@ def without_comments(code: str) -> str:
     return re.sub(r"\s*--.*", "", code).strip()
 
 
-def order_trigger() -> OrderTrigger:
-    """The chain's trigger ``in_order`` from ``schema.sql``: its function's body, and the SQL that recreates both."""
+def chain_trigger(name: str, function_name: str) -> ChainTrigger:
     text = schema_text()
-    [(function, body)] = re.findall(r"(?ms)^create (function public\.chain_in_order.*?\$\$(.*?)\$\$)", text)
-    [trigger] = re.findall(r"(?m)^create (trigger in_order[^;]*)", text)
-    return OrderTrigger(body, f"create or replace {function}", f"create or replace {trigger}")
+    [(function, body)] = re.findall(rf"(?ms)^create (function public\.{function_name}.*?\$\$(.*?)\$\$)", text)
+    [trigger] = re.findall(rf"(?m)^create (trigger {name}[^;]*)", text)
+    return ChainTrigger(body, f"create or replace {function}", f"create or replace {trigger}")

@@ -27,6 +27,9 @@ OBSTACLE = """select case
 FLUSH_AT_COMMIT = """select set_config('synchronous_commit', 'local', true)
                      where current_setting('synchronous_commit') = 'off'"""
 
+#: Lets this transaction delete entries; see ``schema.sql``.
+MAY_DELETE = "set local pghc.may_delete = on"
+
 
 def refuse_obstacle(obstacle: str | None, name: str) -> None:
     """Raise `SetupError` with the text of ``obstacle``, if there is one."""

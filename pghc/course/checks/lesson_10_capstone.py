@@ -9,6 +9,7 @@ from kazoo.client import KazooClient
 
 from pghc.cluster.connections import value
 from pghc.core.chain import START, Row, successor
+from pghc.core.support.statements import MAY_DELETE
 from pghc.course.checking.checker import Wrong, checker
 from pghc.course.checking.faults import Interruption, pauses
 from pghc.course.checking.numbering_trials import Trials
@@ -203,7 +204,7 @@ def _pause_first_appends(lab: Lab, append: Append) -> None:
         db.alter(SKIP_COPIES)
         for pause in pauses(FIRST_CALLS):
             _WriterTrials(db, clients, append).first_append(pause)
-            db[region].execute("delete from chain")
+            db[region].execute(f"{MAY_DELETE}; delete from chain")  # noqa: S608 (a constant)
             db.settle()
             move_to_new_folder(db, clients)
 

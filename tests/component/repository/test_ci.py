@@ -30,6 +30,7 @@ def stand_ins(machine: Machine) -> Machine:
     note = f'call="${{0##*/}} $*"; echo "$call" >> {machine.installs}; [[ $call != *${{FAILING:-nothing}}* ]]'
     for script in (
         "scripts/install/browser.sh",
+        "scripts/install/pgbouncer.sh",
         "scripts/checks/javascript.sh",
         "cluster/test.sh",
         ".ci/lint",

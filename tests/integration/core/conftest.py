@@ -7,8 +7,9 @@ import psycopg
 import pytest
 from kazoo.client import KazooClient
 
-from pghc.core import BatchWriter, Sequencer, Writer
-from pghc.core.guards.tables import Tables
+from pghc.core import BatchWriter, Sequencer, Writer, approve_setup
+from pghc.core.guards import commits, tables
+from pghc.core.support.record import RECORD
 from pghc.lab import database
 from tests.helpers import recipes
 from tests.helpers.own_servers import AP, EU, US, set_up_as_the_page_says
@@ -45,7 +46,8 @@ def writer_class(request, closed_afterwards):
 @pytest.fixture
 def cursors_run_at_commit(monkeypatch):
     """Leaves WITH HOLD cursors to Postgres, so that a test can run SQL during the commit."""
-    monkeypatch.setattr(Tables, "_finish_cursors", lambda _: None)
+    monkeypatch.setattr(tables, "WRITTEN", tables.WRITTEN.replace(tables._HOLDS, "false"))
+    monkeypatch.setattr(commits, "allow_commit", lambda db: db.execute(f"close {commits.CURSOR}"))
 
 
 @pytest.fixture(scope="module")
@@ -79,4 +81,6 @@ def operator(servers, stack):
             return cursor.fetchall() if cursor.description else None
 
     primaries = {node_id: stack.enter_context(connect(node_id)) for node_id in ports}
+    if primaries[US].execute(f"select {RECORD}").fetchone() == (None,):
+        approve_setup(primaries)
     return SimpleNamespace(**names, primaries=primaries, zookeeper=zookeeper, connect=connect, run=run)

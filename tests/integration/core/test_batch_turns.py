@@ -91,11 +91,10 @@ def test_the_time_that_one_caller_has_waited_does_not_shorten_the_statements_of_
 @pytest.mark.parametrize(
     ("in_connect", "count"),
     [
-        ("declare rest cursor with hold for select 1", "select count(*) from pg_cursors where is_holdable"),
         ("listen news", "select count(*) from pg_listening_channels() name where name = 'news'"),
         ("select pg_advisory_lock_shared(7)", f"{OWN_LOCKS} and classid = 0"),
     ],
-    ids=["cursor", "channel", "lock"],
+    ids=["channel", "lock"],
 )
 def test_each_block_gets_what_connect_has_opened(db, in_connect, count):
     assert answers(new_writer(db, in_connect), count, count) == [1, 1]

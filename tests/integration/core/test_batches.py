@@ -14,9 +14,8 @@ import psycopg
 import pytest
 from kazoo.security import make_acl
 from psycopg.rows import dict_row
-from psycopg_pool import ConnectionPool
 
-from pghc.core import NotCommitted, SetupError, verify
+from pghc.core import NotCommitted, SetupError, approve_setup, verify
 from pghc.core.guards.owners import OWNS
 from pghc.lab.database import Database
 from tests.helpers.ordered import catch_up, end, everywhere, one_batch
@@ -328,7 +327,6 @@ def test_overload_is_refused_in_line_and_the_others_have_time_to_commit(db, writ
         ("reset role", "select current_user"),
         ("set session authorization pghc", "select session_user || current_user"),
         ("create temporary table note (id int)", "select 'note'::regclass::oid"),
-        ("declare rest cursor with hold for select 1", "select count(*) from pg_cursors where is_holdable"),
         ("select pg_advisory_lock(7)", "select pg_advisory_unlock(7)"),
         ("listen news", "select 'news' in (select pg_listening_channels())"),
         ("prepare mine as select 1", "select count(*) from pg_prepared_statements where from_sql"),
@@ -411,23 +409,52 @@ def test_a_mistake_is_refused_after_a_harmless_block_on_the_same_tables(writer, 
 
 
 @pytest.mark.parametrize(
-    ("published", "change", "cause"),
+    ("published", "change"),
     [
-        ("table chain, visit, note", "drop table note", "is in no publication"),
-        ("table chain, tables in schema public", "drop tables in schema public", "is in no publication"),
-        ("table chain, visit, note", "set (publish = 'insert')", "is published only in part"),
+        ("table chain, visit, note", "drop table note"),
+        ("table chain, tables in schema public", "drop tables in schema public"),
+        ("table chain, visit, note", "set (publish = 'insert')"),
     ],
     ids=["table", "schema", "actions"],
 )
-def test_a_table_that_has_left_the_publication_is_refused_even_within_a_batch(db, writer, published, change, cause):
-    alter = "alter publication everything"
+def test_a_table_that_has_left_the_publication_is_refused_even_within_a_batch(db, writer, published, change):
+    alter, primaries = "alter publication everything", {region: db[region] for region in db.regions}
     with db.connect(US, admin=True) as admin:
         admin.execute(f"{alter} set {published}")
-        first, _, last = one_batch(writer, [say("a"), lambda _: admin.execute(f"{alter} {change}"), say("b")])
+        approve_setup(primaries)
+
+        def change_and_write(connection):
+            admin.execute(f"{alter} {change}")
+            say("b")(connection)
+
+        _, *refused = one_batch(writer, [say("a"), change_and_write, say("c")])
         admin.execute(f"{alter} set table chain, visit, note")
         admin.execute(f"{alter} set (publish = 'insert, update, delete, truncate')")
-    assert first.exception() is None
-    assert cause in str(last.exception())
+    approve_setup(primaries)
+    assert all("publication everything has changed" in str(each.exception()) for each in refused)
+    with writer.transaction():
+        pass
+    assert notes(db) == ["a"]
+
+
+def test_the_handlers_of_a_block_get_nothing_of_a_later_one_and_those_of_connect_stay(db, writer):
+    def connect(name):
+        connection = db.connect(name)
+        connection.add_notice_handler(of_connect.append)
+        return connection
+
+    of_connect, of_block = [], []
+    writer = replace(writer, connect=connect)
+    with writer.transaction() as earlier:
+        earlier.add_notice_handler(of_block.append)
+        earlier.add_notify_handler(of_block.append)
+        earlier.remove_notice_handler(of_connect.append)
+        earlier.execute("do $$ begin raise notice 'mine'; end $$")
+    assert (len(of_block), len(of_connect)) == (1, 0)
+    with writer.transaction() as later:
+        earlier.add_notice_handler(of_block.append)
+        later.execute("listen news; notify news; do $$ begin raise notice 'theirs'; end $$")
+    assert (len(of_block), len(of_connect)) == (1, 1)
 
 
 def test_a_cursor_of_an_earlier_block_cannot_write_in_a_later_one(db, writer):
@@ -486,7 +513,7 @@ def test_a_batch_does_not_continue_on_a_new_connection_to_another_primary(db, wr
     moved = replace(writer, connect=lambda _: db.connect(next(regions, EU)))
     first, _, third = one_batch(moved, [end, psycopg.Connection.close, end])
     moved.close()
-    assert "not the us-east" in str(third.exception())
+    assert "approved as eu-west" in str(third.exception())
     assert everywhere(db, "select max(zk_id) from chain") == [[(first.result(),)]] * 3
 
 
@@ -519,12 +546,3 @@ def test_a_block_may_close_its_writer(db, writer, connections):
         say("last words")(connection)
     assert all(each.closed for each in connections)
     assert notes(db) == ["last words"]
-
-
-def test_a_pool_gets_its_connection_back_at_the_end_of_the_writer(db, writer):
-    with ConnectionPool(kwargs=db.conninfo(US), min_size=2, timeout=60) as pool:
-        with replace(writer, connect=lambda _: pool.getconn()) as pooled:
-            run(pooled, "select 1")
-            run(pooled, "select 1")
-        with pool.connection() as connection:
-            assert not connection.autocommit

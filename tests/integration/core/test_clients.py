@@ -8,7 +8,6 @@ import subprocess
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from dataclasses import replace
 from functools import partial
 from uuid import uuid4
 
@@ -19,7 +18,7 @@ from kazoo.protocol.serialization import Sync
 from psycopg.types.string import TextLoader
 
 from pghc.cluster.faults.injection import Faults
-from pghc.core import Sequencer, SetupError, forget_numbers, restore_zookeeper
+from pghc.core import Sequencer, SetupError, restore_zookeeper
 from pghc.host.programs.servers import find_tools
 from pghc.lab.database import Database
 from tests.helpers import ROOT, recipes
@@ -37,6 +36,7 @@ def shared(running_cluster, left_healed):
     with Database(running_cluster, "create table ticket (id serial primary key, home text not null)") as db:
         for number, region in enumerate(db.regions, 1):
             db[region].execute(KEYS.replace("with 1", f"with {number}"))
+        db.alter("")
         yield db
         running_cluster.up()
 
@@ -75,36 +75,10 @@ def test_a_missing_chroot_is_named_and_works_once_it_is_created(db, chrooted):
     primaries = {region: db[region] for region in db.regions}
     for call in (partial(Sequencer, client), partial(restore_zookeeper, primaries, client)):
         for path in ("/", "/order", "/a/order"):
-            with pytest.raises(SetupError, match=f"no node {client.chroot}, .*Nothing was created.*ensure_path"):
+            with pytest.raises(SetupError, match=r"the client's chroot\. Nothing was created"):
                 call(path)
     db.zookeeper(US).ensure_path(below)
     assert Sequencer(client, "/order").take(US) == 1
-
-
-def test_a_chroot_that_is_lost_later_is_named_by_all_that_need_it(db, chrooted):
-    client, below = chrooted
-    db.zookeeper(US).ensure_path(below)
-    sequencer = Sequencer(client, "/order")
-    db.zookeeper(US).delete(below, recursive=True)
-    client.sync("/")
-
-    def write(writer):
-        with replace(writer, sequencer=sequencer).transaction():
-            pass
-
-    with db.batch_writer(US) as batch_writer:
-        for call in (
-            sequencer.last,
-            partial(sequencer.take, US),
-            partial(sequencer.take_consecutive, US, 2),
-            partial(sequencer.forget, 1),
-            partial(sequencer.skip, 1),
-            partial(forget_numbers, {region: db[region] for region in db.regions}, sequencer),
-            partial(write, db.writer(US)),
-            partial(write, batch_writer),
-        ):
-            with pytest.raises(SetupError, match=f"has lost /order, and the client's chroot {client.chroot}"):
-                call()
 
 
 def test_the_lab_gives_writers_the_client_of_the_manual(db):

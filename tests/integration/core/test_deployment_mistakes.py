@@ -10,11 +10,12 @@ import psycopg
 import pytest
 from psycopg_pool import ConnectionPool
 
-from pghc.core import BatchWriter, NotCommitted, Sequencer, SetupError, install, verify
+from pghc.core import BatchWriter, NotCommitted, Sequencer, SetupError, approve_setup, install, verify
 from pghc.core.connections import insert
 from pghc.core.guards.owners import announce, claim
-from pghc.core.guards.tables import WRITTEN, ChangedTable
-from pghc.core.support.subscriptions import RECEIVED
+from pghc.core.setup.catalog import PrimaryCatalog
+from pghc.core.setup.records import new_records
+from pghc.core.support.record import Record, Tools
 from pghc.lab.database import Database
 from tests.helpers.waiting import until
 
@@ -91,31 +92,31 @@ def refresh(connection):
         ("create table part_high partition of part for values from (10) to (20)", "part"),
     ],
 )
-@both_writers
 def test_a_new_table_takes_rows_only_once_every_subscription_has_it(db, admin, stack, ddl, table):
-    write = f"insert into {table} values (10)"
-    run(writer := db.writer(US))
+    write, writer = f"insert into {table} values (10)", db.writer(US)
+    admins = {region: admin(region) for region in db.regions}
+    stack.callback(db.alter, f"drop table {ddl.split()[2]}")
     for region in db.regions:
         db[region].execute(ddl)
-        stack.callback(db[region].execute, f"drop table {ddl.split()[2]}")
-        admin(region).execute(f"alter publication everything add table {ddl.split()[2]}")
-    with pytest.raises(SetupError, match=r"us-east: .* missing from a subscription, .*REFRESH PUBLICATION"):
-        run(writer, write)
-    with pytest.raises(SetupError, match="missing from a subscription"):
-        run(writer, f"truncate {table}")
-    refresh(admin(US))
-    refresh(admin(EU))
-    with pytest.raises(SetupError, match="missing from a subscription of ap-south"):
-        run(writer, write)
-    with pytest.raises(SetupError, match="missing from a subscription of ap-south"):
-        run(replace(db.writer(US), connect=lambda name: db.connect(name) if name == US else 1 / 0), write)
-    run(db.writer(US), "insert into note default values")
-    assert one(db[US], f"select count(*) from {table} where id = 10") == 0
-    refresh(admin(AP))
+        admins[region].execute(f"alter publication everything add table {ddl.split()[2]}")
+    refresh(admins[US])
+    refresh(admins[EU])
+    assert f"{AP} [unreplicated]" in str(approve_setup(admins))
+    for statement in (write, f"truncate {table}"):
+        with pytest.raises(SetupError, match=r"us-east: .* was not in all regions, .*approve_setup"):
+            run(writer, statement)
+    run(writer, "insert into note default values")
+    refresh(admins[AP])
+    with admins[AP].transaction(force_rollback=True):  # as after a refresh with copy_data, if the rows are there
+        admins[AP].execute(
+            f"update pg_subscription_rel set srsubstate = 'd' where srrelid = '{ddl.split()[2]}'::regclass"
+        )
+        catalogs = [PrimaryCatalog(region, connection, (), 60) for region, connection in admins.items()]
+    assert new_records(catalogs, Tools())[catalogs[0]].tables == Record.parse(catalogs[0].approval.comment).tables
+    approve_setup(admins)
     run(writer, write)
     with db.writer(AP).transaction() as connection:
         assert one(connection, f"select count(*) from {table} where id = 10") == 1
-    assert db.settle(120)
 
 
 @pytest.mark.parametrize("write", ["update cart set id = 2", "delete from cart"])
@@ -139,48 +140,6 @@ def test_writes_that_replicate_or_leave_no_row_are_not_refused(db):
     run(replace(db.writer(US), local=[]), "savepoint undone; insert into cart values (1); rollback to undone")
     assert db.settle()
     assert one(db[AP], "select count(*) from note") == 1
-
-
-def test_a_published_table_can_be_declared_local(db, admin, stack):
-    for region in db.regions:
-        db[region].execute("create table visit (id int primary key)")
-        admin(region).execute("alter publication everything add table visit")
-        stack.callback(db[region].execute, "drop table visit")
-    run(replace(db.writer(US), local=["visit"]), "insert into visit values (1)")
-    run(db.writer(EU))
-    run(db.writer(AP))
-    assert [one(db[region], "select count(*) from visit") for region in db.regions] == [1, 0, 0]
-
-
-def test_a_table_whose_first_copy_is_stuck_does_not_count_as_replicating(db, admin, stack):
-    for region in db.regions:
-        db[region].execute("create table wallet (id int primary key)")
-        admin(region).execute("alter publication everything add table wallet")
-        stack.callback(db[region].execute, "drop table wallet")
-    with admin(US) as superuser:  # as after a refresh with copy_data, if the regions have the same rows
-        refresh(superuser)
-        with superuser.transaction(force_rollback=True):
-            superuser.execute("update pg_subscription_rel set srsubstate = 'd' where srrelid = 'wallet'::regclass")
-            superuser.execute("insert into wallet values (1)")
-            [written] = map(ChangedTable._make, superuser.execute(WRITTEN))
-            assert not written.is_subscribed
-            assert ["public", "wallet"] not in [name for name, *_ in superuser.execute(RECEIVED)]
-
-
-def test_after_a_migration_a_primary_that_does_not_answer_does_not_stop_the_others(db, writer_class):
-    table = f"later_{writer_class.__name__}"
-    thawed = threading.Event()
-
-    def connect(name):
-        if name == AP:
-            thawed.wait(120)
-        return db.connect(name)
-
-    db.alter(f"create table {table} (id int primary key)")
-    try:
-        run(replace(db.writer(US), connect=connect), f"insert into {table} values (1)")
-    finally:
-        thawed.set()
 
 
 @both_writers
@@ -220,41 +179,14 @@ def test_a_chain_that_a_crash_would_empty_is_refused(admin):
             install(draft.connection)
 
 
-@pytest.mark.parametrize("close_returns", [False, True])
-def test_a_pool_keeps_its_size_and_its_next_user_gets_an_untouched_connection(db, close_returns):
-    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60, close_returns=close_returns) as pool:
-        writer = replace(db.writer(US), connect=lambda name: pool.getconn() if name == US else db.connect(name))
-        run(writer)
-        with pytest.raises(psycopg.errors.DivisionByZero):
-            run(writer, "select 1 / 0")
-        given = pool.getconn()
-        with writer.transaction(given):
+def test_a_connection_of_psycopg_pool_is_refused_and_left_as_it_is(db):
+    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60) as pool, pool.connection() as given:
+        with pytest.raises(SetupError, match="belongs to psycopg_pool"), db.writer(US).transaction(given):
             pass
-        if not close_returns:
-            pool.putconn(given)
-        with pool.connection() as connection:
-            assert not connection.autocommit
-            assert one(connection, "select count(*) from pg_settings where source = 'session'") == 0
+        assert one(given, "select count(*) from pg_settings where source = 'session'") == 0
 
 
-def test_a_connection_that_its_caller_returns_to_the_pool_is_not_returned_twice(db):
-    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60) as pool:
-        with pool.connection() as given, db.writer(US).transaction(given):
-            pass
-        assert pool.get_stats()["returns_bad"] == 1  # the pool opens a new connection for each of these
-
-
-def test_a_pooled_connection_that_the_writer_refuses_stays_with_the_caller_who_gave_it(db):
-    with ConnectionPool(kwargs=db.conninfo(US), min_size=1, timeout=60, close_returns=True) as pool:
-        given = pool.getconn()
-        given.execute("create temporary table draft as select 1")
-        with pytest.raises(SetupError, match="no open transaction"), db.writer(US).transaction(given):
-            pass
-        assert one(given, "table draft") == 1
-        pool.putconn(given)
-
-
-def test_a_transaction_of_one_insert_that_need_not_wait_takes_fourteen_statements_before_its_second_copy(db, admin):
+def test_a_transaction_of_one_insert_that_need_not_wait_takes_eighteen_statements_before_its_second_copy(db, admin):
     run(db.writer(US))
     connection, logged = admin(US), []
     connection.execute("set log_statement = 'all'; set client_min_messages = 'log'")
@@ -262,7 +194,7 @@ def test_a_transaction_of_one_insert_that_need_not_wait_takes_fourteen_statement
     with db.writer(US).transaction(connection):
         connection.execute("insert into note default values")
     statements = [line for line in logged if line.startswith(("statement:", "execute "))]
-    assert len(list(takewhile(lambda line: "flush_lsn" not in line, statements))) == 14, statements
+    assert len(list(takewhile(lambda line: "pg_current_wal_flush_lsn" not in line, statements))) == 18, statements
 
 
 # The wrong primary, and the wrong path
@@ -272,7 +204,7 @@ def test_a_transaction_of_one_insert_that_need_not_wait_takes_fourteen_statement
 def test_a_connect_that_leads_to_another_primary_is_refused_before_it_takes_a_number(db):
     writer = db.writer(US)
     taken = writer.sequencer.last(sync=True)
-    with pytest.raises(SetupError, match="which is eu-west, not the us-east"):
+    with pytest.raises(SetupError, match=r"for us-east .* approved as eu-west"):
         run(replace(writer, connect=lambda name: db.connect(EU if name == US else name)))
     assert writer.sequencer.last(sync=True) == taken
 
@@ -281,17 +213,28 @@ def test_a_number_is_not_filled_at_the_wrong_primary(db):
     writer = db.writer(US, patience=0.1)
     assert db.settle()
     number = writer.sequencer.take(AP)
-    with pytest.raises(SetupError, match="which is eu-west, not the ap-south"):
+    with pytest.raises(SetupError, match=r"for ap-south .* approved as eu-west"):
         run(replace(writer, connect=lambda name: db.connect(EU if name == AP else name)))
     assert one(db[EU], "select max(zk_id) from chain") == number - 1
     run(writer)
 
 
-def test_a_primary_may_have_a_second_node_id(db):
+def test_a_path_that_has_numbered_another_chain_is_refused(db):
     writer = db.writer(US)
-    run(replace(writer, node_id="renamed", connect=lambda name: db.connect(US if name == "renamed" else name)))
-    assert one(db[US], "select node_id from chain order by zk_id desc") == "renamed"
-    assert db.settle()
+    sequencer = Sequencer(db.zookeeper(US), f"/{uuid4()}")
+    sequencer.skip(one(db[US], "select max(zk_id) from chain") + 10)
+    sequencer.zookeeper.set(sequencer.path, b'pghc primaries {"us-east": "another"}')
+    with pytest.raises(SetupError, match="has numbered the transactions of another us-east"):
+        run(replace(writer, sequencer=sequencer))
+
+
+def test_a_number_is_not_filled_at_a_primary_of_that_name_in_another_deployment(db, cluster):
+    writer = db.writer(US, patience=0.1, timeout=120)
+    with Database(cluster) as staging:
+        writer.sequencer.take(AP)
+        with pytest.raises(SetupError, match="was not approved with us-east"):
+            run(replace(writer, connect=lambda name: (staging if name == AP else db).connect(name)))
+    run(writer)
 
 
 @pytest.mark.parametrize("below", ["archive", "archive/old"])
@@ -324,17 +267,6 @@ def test_data_that_the_user_keeps_at_the_path_stays(db):
     zookeeper.set(path, recorded)
 
 
-def test_subscriptions_above_read_committed_are_refused_with_a_repair_that_works(db, admin, stack):
-    superuser = admin(US)
-    stack.callback(superuser.execute, "alter role pghc_admin reset default_transaction_isolation")
-    stack.callback(superuser.execute, f"alter database {db.name} reset default_transaction_isolation")
-    superuser.execute(f"alter database {db.name} set default_transaction_isolation = 'repeatable read'")
-    with pytest.raises(SetupError, match="read committed") as caught:
-        run(db.writer(US))
-    superuser.execute(str(caught.value).partition("Run: ")[2].partition(";")[0])
-    run(db.writer(US))
-
-
 # One failure, and the others
 
 
@@ -362,7 +294,7 @@ def test_a_writer_commits_if_the_primary_of_a_dead_writer_returns_in_time(db):
     failures = [psycopg.OperationalError("the database system is starting up")]
 
     def connect(name):
-        is_for_a_fill = threading.current_thread() is caller and name == AP  # other threads ask about new tables
+        is_for_a_fill = threading.current_thread() is caller and name == AP
         if is_for_a_fill and failures:
             raise failures.pop()
         return db.connect(name)

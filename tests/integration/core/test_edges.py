@@ -1,14 +1,17 @@
 """Narrow cases on which a guarantee rests: the wait for a second copy, what a trim deletes, and sequences."""
 
+import json
 import time
+from contextlib import nullcontext
 from unittest.mock import Mock
 
 import pytest
 
-from pghc.core import NotCommitted, SetupError, forget_numbers, trim_chain, verify
+from pghc.core import MaybeCommitted, NotCommitted, SetupError, forget_numbers, trim_chain, verify
 from pghc.core.guards.observer import Observer
-from pghc.core.guards.second_copy import Receipt, Receiver, Receivers
-from pghc.core.guards.sequences import Values
+from pghc.core.guards.second_copy import ReadSlot, Receipt, Receivers
+from pghc.core.support.record import NO_RECORD, Values, statement_to_begin_at
+from pghc.core.support.statements import MAY_DELETE
 from pghc.lab.database import Database
 from tests.helpers.ordered import catch_up, end, everywhere
 
@@ -25,83 +28,42 @@ FIRST = "select min(zk_id) from chain"
 # The second copy. No test can time these answers on real servers.
 
 
-def answer(end, *flushed, regions=0):
-    """Of a primary whose log has this ``end``, with one replica for each of the positions ``flushed``."""
-    return Receivers("server", end, regions, [Receiver("replica", False, "", True, each) for each in flushed])
+RECORD = NO_RECORD._replace(versions={"the publication p": "1"}, copies={"replica": ["r"], "region": ["a", "b"]})
+
+
+def answer(end, *slots, publication="1"):
+    """Of a primary whose log has this ``end``. Each slot has its name, its reader and its position."""
+    return Receivers("server", end, json.dumps({"the publication p": publication}), list(map(ReadSlot._make, slots)))
 
 
 @pytest.mark.parametrize(
     ("answers", "is_confirmed"),
     [
-        pytest.param([answer(100, 99)], False, id="the only replica lags, and there is no other region"),
-        pytest.param([answer(100, regions=2)], False, id="the other regions have lost their slots"),
-        pytest.param([answer(100, 99), answer(100)], False, id="a replica without a slot fails during the wait"),
-        pytest.param([answer(100, 99), answer(200, 100)], True, id="the replica lacks only later transactions"),
+        pytest.param([answer(100, ("replica", "r", 99))], False, id="the only reader lags"),
+        pytest.param([answer(100)], False, id="no reader is connected"),
+        pytest.param([answer(100, ("replica", "r", 99), ("region", "b", 100))], True, id="the faster reader counts"),
+        pytest.param([answer(100), answer(200, ("replica", "r", 100))], True, id="it lacks only later transactions"),
+        pytest.param([answer(100, ("from_us", "from_us", 100))], False, id="a slot that is not recorded"),
+        pytest.param([answer(100, ("region", "r", 100))], False, id="a stranger reads a recorded slot"),
+        pytest.param(
+            [answer(100, publication="2"), answer(100, ("region", "a", 100))], False, id="the publication has changed"
+        ),
     ],
 )
-def test_the_wait_ends_exactly_when_a_second_server_has_the_transaction(answers, is_confirmed):
-    receipt = Receipt(Mock())
+def test_the_wait_succeeds_exactly_when_a_recorded_reader_has_the_transaction(answers, is_confirmed):
+    receipt = Receipt(Mock(), RECORD)
     for each in answers:
         receipt.take_in(each)
-    assert receipt.is_decided() is is_confirmed
-
-
-def slot(reader, flushed, is_logical=True):
-    """As an ordinary role sees it, which cannot identify the ``reader``."""
-    return Receiver("slot", is_logical, reader, None, flushed)
-
-
-@pytest.mark.parametrize(
-    ("slots", "flushed"),
-    [
-        pytest.param([slot("from_us", 1), slot("from_ap", 2)], 2, id="the faster of two regions counts"),
-        pytest.param([slot("from_us", 1)], 1, id="one region counts while the others have no slot"),
-        pytest.param([slot("from_us", 1), slot("feed", 2)], 1, id="a feed does not replace a region's slot"),
-        pytest.param(
-            [slot(f"from_{n}", n) for n in (1, 2, 3, 4)], 3, id="one of four slots is not of the three regions"
-        ),
-        pytest.param([slot("from_us", None), slot("from_ap", 2)], 2, id="a slot has no position yet"),
-        pytest.param([slot("own_from_us", 1)], 1, id="the word 'from' may stand anywhere in the name"),
-        pytest.param([slot("slot", 1)], 1, id="a subscription is named like its slot"),
-        pytest.param([slot("fromage", 1)], 0, id="a part of another word does not count"),
-        pytest.param([slot("slot", 1, is_logical=False)], 0, id="an archive named after its slot does not count"),
-    ],
-)
-def test_an_ordinary_role_infers_what_a_region_has_from_the_slots_and_their_readers(slots, flushed):
-    assert Receivers("server", 4, 3, slots).flushed() == flushed
-
-
-@pytest.mark.parametrize(
-    ("slots", "flushed"),
-    [
-        pytest.param([slot(None, 2)], 2, id="a feed that polls does not stop it"),
-        pytest.param([slot("feed", 2), slot("from_us", 1)], 1, id="any of the readers may be the subscriber"),
-        pytest.param([slot("feed", 2), slot(None, None)], 0, id="a slot has no position yet"),
-        pytest.param([slot("slot", 2), slot(None, 1, is_logical=False)], 0, id="no name replaces a replica"),
-    ],
-)
-def test_a_lone_primary_waits_for_its_replica_or_else_for_all_slots(slots, flushed):
-    assert Receivers("server", 4, 0, slots).flushed() == flushed
-
-
-@pytest.mark.parametrize(
-    ("receiver", "advice"),
-    [
-        pytest.param(slot(None, 2), "Nothing reads the slots", id="the reader has confirmed it and left"),
-        pytest.param(slot("", 2), "This role cannot tell", id="a reader without a name has confirmed it"),
-        pytest.param(slot("", 1), "Check the replicas", id="a reader without a name lags"),
-    ],
-)
-def test_the_advice_tells_a_slot_without_a_reader_from_a_reader_without_a_name(receiver, advice):
-    assert Receivers("server", 2, 2, [receiver]).advice(2).startswith(advice)
+    with nullcontext() if is_confirmed else pytest.raises(MaybeCommitted, match="no second server"):
+        receipt.confirm(lambda: None)
 
 
 def test_an_answer_does_not_confirm_a_transaction_that_has_committed_after_the_question(monkeypatch):
     def ask(*_):
         observer._waiting.add(late)
-        return answer(100, 100)
+        return answer(100, ("replica", "r", 100))
 
-    observer, early, late = Observer(Mock(), EU, Mock()), Receipt(Mock()), Receipt(Mock())
+    observer, early, late = Observer(Mock(), EU, Mock()), Receipt(Mock(), RECORD), Receipt(Mock(), RECORD)
     monkeypatch.setattr(observer, "ask", ask)
     observer.wait_for_second_copy(early, time.monotonic() + 60, pause=0)
     assert early.is_decided()
@@ -150,6 +112,7 @@ def test_entries_that_arrive_after_the_verification_are_not_trimmed(db, primarie
 def test_a_chain_whose_verdict_is_unknown_is_not_trimmed(db, primaries):
     first = everywhere(db, FIRST)
     with db[AP].transaction(force_rollback=True):
+        db[AP].execute(f"{MAY_DELETE}; {statement_to_begin_at(end(db[AP]))}")
         db[AP].execute("delete from chain where zk_id < %s", [end(db[AP])])
         with pytest.raises(NotCommitted, match=r"could not be verified: .* no link to check"):
             trim_chain(primaries, db.writer(EU, **PATIENT), keep=1)
@@ -176,6 +139,7 @@ def test_interleaved_sequences_are_refused_if_they_cycle_to_the_same_number(db, 
     for start, region in enumerate(db.regions, 1):
         db[region].execute(f"create sequence wheel increment 3 start {start} maxvalue 9 cycle")
         stack.callback(db[region].execute, "drop sequence wheel")
+    db.alter("")
     with pytest.raises(SetupError, match=r"wheel .* could draw, too"), db.writer(US, **PATIENT).transaction() as block:
         block.execute("select nextval('wheel')")
 

@@ -51,7 +51,7 @@ def kill_change_schema(db, operator):
 def kill_only_here(db, operator):
     with pytest.MonkeyPatch.context() as patch:
 
-        def die_silently(*_):
+        def die_silently(*_, **__):
             patch.setattr(change.ChangeTarget, "run", die)
             die()
 

@@ -15,7 +15,6 @@ import pytest
 from fastapi.testclient import TestClient
 from kazoo.client import TransactionRequest
 from kazoo.exceptions import ConnectionLoss
-from psycopg_pool import ConnectionPool
 
 from pghc import core
 from pghc.core import (
@@ -24,6 +23,7 @@ from pghc.core import (
     Sequencer,
     SetupError,
     Writer,
+    approve_setup,
     change_schema,
     check_setup,
     only_here,
@@ -141,11 +141,11 @@ def test_comments_may_surround_the_begin_and_commit_of_a_migration(operator):
     assert operator.run(EU, comments) == [("first", "; commit; -- text")]
 
 
-@pytest.mark.parametrize(("table", "cause"), [("account", "is in no publication"), ("chain", "no publication sends")])
-def test_a_write_to_a_table_after_except_is_refused_and_the_other_regions_continue(operator, table, cause):
+@pytest.mark.parametrize("table", ["account", "chain"])
+def test_a_write_to_a_table_after_except_is_refused_and_the_other_regions_continue(operator, table):
     before = everywhere(operator, "select * from account order by id")
     with left_out(operator.primaries[US], table):
-        with pytest.raises(SetupError, match=cause):
+        with pytest.raises(SetupError, match="publication everything has changed"):
             operator.run(US, "update account set balance = balance + 1")
         operator.run(EU, "select")
     assert everywhere(operator, "select * from account order by id") == before
@@ -287,7 +287,7 @@ def test_a_migration_commits_durably_at_one_entry_while_no_writer_can_write(oper
         if node.name == AP:
             monkeypatch.setattr(change, "_begin_without_writers", begin)
             with monkeypatch.context() as patch:  # the other regions are locked, and could not confirm it
-                patch.setattr("pghc.core.guards.second_copy.Receivers.is_alone", lambda _: True)
+                patch.setattr("pghc.core.guards.second_copy.Receipt.confirm", lambda *_: None)
                 operator.run(AP, "select")
         begin(node, lock_timeout)
 
@@ -303,21 +303,6 @@ def test_a_migration_commits_durably_at_one_entry_while_no_writer_can_write(oper
     monkeypatch.setattr(change, "_begin_without_writers", write_before_the_last_lock)
     monkeypatch.setattr(change, "_commit", check_and_commit)
     change_schema(operator.primaries, "set local synchronous_commit = off", lock_timeout=60)
-
-
-def test_a_pool_gets_back_a_connection_that_the_writer_refuses(operator, stack):
-    us = operator.primaries[US].info
-    pool = stack.enter_context(ConnectionPool(us.dsn, kwargs={"password": us.password}, min_size=1, open=False))
-
-    def connect_in_a_transaction(_):
-        connection = pool.getconn()
-        connection.execute("select")
-        return connection
-
-    writer = Writer(Sequencer(operator.zookeeper, "/shop/order"), US, connect_in_a_transaction)
-    with pytest.raises(SetupError, match="no open transaction"), writer.transaction():
-        pass
-    assert pool.get_stats()["pool_available"] == 1
 
 
 def test_a_migration_subscribes_to_no_older_table_whose_rows_differ(operator):
@@ -338,7 +323,7 @@ def test_a_writer_that_is_quicker_than_the_refresh_of_a_migration_is_refused(ope
     refresh, tried = change._refresh, []
 
     def write_first(node):
-        with pytest.raises(SetupError, match=r"public\.early"):
+        with pytest.raises(SetupError, match=r"public\.early|subscription has changed"):
             operator.run(US, "insert into early values (1)")
         tried.append(node.name)
         return refresh(node)
@@ -419,6 +404,7 @@ def test_a_migration_that_loses_a_primary_at_the_commit_is_finished_as_its_error
         for problem in check_setup(primaries).problems:
             for statement in problem.repair:
                 primaries[problem.node].execute(statement)
+        approve_setup(primaries)
     operator.run(EU, "insert into late values (2)")
     assert everywhere(operator, "select id from late order by id") == [(1,), (2,)]
 

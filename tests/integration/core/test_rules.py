@@ -20,7 +20,9 @@ from pghc import replicas_away
 from pghc.cluster.faults.injection import Faults
 from pghc.core import MaybeCommitted, NotCommitted, Row, Sequencer, SetupError, Writer, install, link, verify
 from pghc.core.chain import successor
-from pghc.core.connections import insert, name_of
+from pghc.core.connections import insert
+from pghc.core.support.record import statement_to_begin_at
+from pghc.core.support.statements import MAY_DELETE
 from pghc.lab.database import Database
 from tests.helpers.ordered import catch_up, end, everywhere
 from tests.helpers.waiting import until
@@ -176,9 +178,9 @@ def test_a_block_that_hides_a_failure_is_not_acknowledged(db, mistake):
     assert holders(db, "hidden") == []
 
 
-@pytest.mark.parametrize("statements", ["commit", "commit; select 1 / 0"])
+@pytest.mark.parametrize("statements", ["close all; commit", "close all; commit; select 1 / 0"])
 @both_writers
-def test_a_block_that_commits_by_itself_is_told_so(db, statements):
+def test_a_block_that_closes_the_writers_cursor_and_commits_is_not_told_that_nothing_has_committed(db, statements):
     with pytest.raises(MaybeCommitted, match="ran COMMIT"):
         note(db.writer(US), statements, lambda connection: connection.execute(statements))
 
@@ -546,7 +548,7 @@ def test_a_wrong_argument_is_refused(shared, wrong):
 
 def rewrite(connection, nodes):
     """Replace the chain by a valid one with an entry of each of these nodes."""
-    connection.execute("delete from chain")
+    connection.execute(f"{MAY_DELETE}; delete from chain")
     previous = ""
     for number, node in enumerate(nodes, 1):
         previous = link(number, node, previous)
@@ -581,8 +583,15 @@ def test_an_empty_chain_proves_nothing(drafts):
         ("delete from chain where zk_id = 5", 3, 5),
         ("delete from chain where zk_id = 2", None, 2),
         ("delete from chain where zk_id between 2 and 6", 3, 5),
-        ("delete from chain where zk_id in (1, 2, 4)", None, 4),
-        ("delete from chain where zk_id < 3; update chain set hash = 'x' where zk_id = 3", None, 4),
+        ("delete from chain where zk_id in (1, 2, 4)", None, 1),
+        ("delete from chain where zk_id < 3", 100, 1),
+        ("delete from chain where zk_id < 3", 6, 2),
+        ("delete from chain where zk_id < 3", 5, None),
+        ("delete from chain where zk_id < 8", None, 1),
+        (f"{statement_to_begin_at(3)}; delete from chain where zk_id < 3", None, None),
+        (f"{statement_to_begin_at(3)}; delete from chain where zk_id < 2", None, None),
+        (f"{statement_to_begin_at(3)}; delete from chain where zk_id < 4", None, 3),
+        (f"{statement_to_begin_at(3)}; delete from chain where zk_id in (1, 2, 4)", None, 4),
     ],
 )
 def test_the_verifier_names_the_first_wrong_one_of_the_last_entries(drafts, monkeypatch, damage, last, first_wrong):
@@ -616,6 +625,7 @@ def test_the_verifier_accepts_a_region_that_lags_and_finds_where_regions_fork(dr
 
 
 def trim(connection, oldest):
+    connection.execute(statement_to_begin_at(oldest))
     connection.execute("delete from chain where zk_id < %s", [oldest])
 
 
@@ -623,7 +633,7 @@ def trim(connection, oldest):
 def test_a_trimmed_chain_is_valid_from_its_oldest_entry_and_the_verdict_names_it(drafts, oldest, last):
     rewrite(drafts[0], "abcabcab")
     trim(drafts[0], oldest)
-    caveat = f"Entry {oldest} is the oldest left on {name_of(drafts[0])}, so its own hash is unchecked"
+    caveat = f"Entry {oldest} is the oldest left on us-east-primary, so its own hash is unchecked"
     assert str(verify(drafts[0], last=last)) == f"Valid: every link holds from entry {oldest} to 8. {caveat}"
     assert str(verify(drafts[0], last=1)) == "Valid: every link holds from entry 8 to 8"
 
@@ -658,7 +668,7 @@ def test_two_connections_to_one_server_count_as_one_server(db):
     note(db.writer(US), "counted once")
     assert db.settle()
     with db.connect(US) as again:
-        assert verify(db[US], again).reason.endswith(f"but all 2 connections lead to {name_of(again)}")
+        assert verify(db[US], again).reason.endswith("but all 2 connections lead to us-east-primary")
         assert "2 servers have the same chain" in verify(db[US], again, db[EU]).reason
 
 
@@ -670,10 +680,12 @@ def test_the_verifier_checks_the_entries_that_only_another_server_has_trimmed(dr
     assert verify(*drafts).zk_id == 2
 
 
-@pytest.mark.parametrize(("deleted", "valid"), [("zk_id < 6", None), ("zk_id > 2", False)])
-def test_entries_that_vanish_during_the_check_never_count_as_valid(drafts, monkeypatch, deleted, valid):
+@pytest.mark.parametrize(
+    ("deleted", "begins", "valid"), [("zk_id < 6", 6, None), ("zk_id < 6", 1, False), ("zk_id > 2", 1, False)]
+)
+def test_entries_that_vanish_during_the_check_never_count_as_valid(drafts, monkeypatch, deleted, begins, valid):
     def delete_and_follow(previous, node_id):
-        drafts[0].execute(f"delete from chain where {deleted}")
+        drafts[0].execute(f"{statement_to_begin_at(begins)}; delete from chain where {deleted}")
         return successor(previous, node_id)
 
     rewrite(drafts[0], "abcabcab")

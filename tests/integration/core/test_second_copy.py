@@ -8,15 +8,16 @@ import random
 import re
 import shutil
 import signal
-import struct
 import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from uuid import uuid4
 
+import psutil
 import psycopg
 import pytest
 
@@ -24,16 +25,19 @@ from pghc.core import (
     BatchWriter,
     MaybeCommitted,
     NotCommitted,
+    OrderError,
     Sequencer,
+    SetupError,
     Writer,
+    approve_setup,
     change_schema,
     check_setup,
     install,
     verify,
 )
-from pghc.core.guards.second_copy import Receivers, receivers_of
 from tests.helpers import ROOT
 from tests.helpers.clusters import free_ports
+from tests.helpers.ordered import end
 from tests.helpers.own_servers import AP, EU, US, everywhere
 from tests.helpers.waiting import until
 
@@ -107,17 +111,22 @@ def regions_cut_off(operator):
 
 
 @contextmanager
-def replica(servers, operator, options=""):
+def replica(servers, operator, *, has_slot=True):
     """A replica of eu-west in the folder data-replica. Gives its port."""
     [port] = free_ports(1)
+    options = "--create-slot --slot replica" if has_slot else ""
     servers.shell(f"""pg_basebackup -p {servers.ports["5502"]} -D data-replica -R --checkpoint fast --no-sync {options}
-                      pg_ctl start -D data-replica -l replica.log -o '-p {port} -c unix_socket_directories='""")
+                      printf '%s\\n' port={port} "unix_socket_directories=''" >>data-replica/postgresql.conf
+                      pg_ctl start -D data-replica -l replica.log""")
     try:
         connected = "select from pg_stat_replication where application_name = 'walreceiver' and state = 'streaming'"
         until("the replica reads", lambda: operator.primaries[EU].execute(connected).rowcount == 1, 60)
         yield port
     finally:
-        servers.shell("[ ! -d data-replica ] || { pg_ctl stop -m immediate -D data-replica; rm -r data-replica; }")
+        servers.shell("pg_ctl stop -m immediate -D data-replica || true; rm -rf data-replica")
+        drop = "select pg_terminate_backend(active_pid, 60000), pg_drop_replication_slot(slot_name)"
+        with suppress(psycopg.OperationalError):  # the primary is lost
+            operator.primaries[EU].execute(f"{drop} from pg_replication_slots where slot_name = 'replica'")
 
 
 @contextmanager
@@ -196,6 +205,7 @@ def test_a_primary_without_replica_and_subscriber_has_nothing_to_wait_for(operat
     connect = partial(operator.connect, dbname="alone")
     with connect(EU) as db:
         install(db)
+        approve_setup({EU: db})
         with kind(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect).transaction():
             pass
         assert db.execute("table chain").rowcount == 1
@@ -204,17 +214,22 @@ def test_a_primary_without_replica_and_subscriber_has_nothing_to_wait_for(operat
 # What counts
 
 
-def test_a_replica_without_a_slot_counts_and_a_role_that_cannot_see_it_gets_the_remedy(operator, servers, stack):
-    with replica(servers, operator), regions_cut_off(operator):
-        with pytest.raises(MaybeCommitted, match=r"whether walreceiver .* grant the role pg_read_all_stats"):
-            pay(new_writer(operator, user="app", timeout=SHORT))
-        operator.primaries[EU].execute("grant pg_read_all_stats to app")
-        stack.callback(operator.primaries[EU].execute, "revoke pg_read_all_stats from app")
-        assert pay(new_writer(operator, user="app"))
+def test_a_replica_counts_for_any_role_once_it_has_a_slot_and_is_approved(operator, servers):
+    with replica(servers, operator, has_slot=False):
+        assert "walreceiver has no slot" in str(approve_setup(operator.primaries))
+    with replica(servers, operator):
+        with regions_cut_off(operator), pytest.raises(MaybeCommitted):
+            pay(new_writer(operator, timeout=SHORT))
+        assert "does not cover the reader of the slot replica" in str(check_setup(operator.primaries))
+        assert approve_setup(operator.primaries)
+        servers.shell("pg_ctl stop -D data-replica")
+        assert approve_setup(operator.primaries)  # it stays one while it is away
+        servers.shell("pg_ctl start -D data-replica -l replica.log")
+        with regions_cut_off(operator):
+            assert pay(new_writer(operator, user="app"))
 
 
-@pytest.mark.parametrize("user", ["app", "postgres"])
-def test_a_feed_of_changes_and_an_archive_of_the_log_do_not_count(operator, servers, stack, tmp_path, user):
+def test_a_feed_of_changes_and_an_archive_of_the_log_do_not_count(operator, servers, stack, tmp_path):
     feed = ["-S", "feed", "-d", "postgres", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
     feed += ["-o", "proto_version=1", "-o", "publication_names=everything"]
     stack.enter_context(slot(operator, "feed", "pgoutput"))
@@ -222,15 +237,14 @@ def test_a_feed_of_changes_and_an_archive_of_the_log_do_not_count(operator, serv
     stack.enter_context(running(servers, "pg_recvlogical", *feed))
     stack.enter_context(running(servers, "pg_receivewal", "-S", "archive", "--synchronous", "-D", tmp_path))
     db = operator.primaries[EU]
+    until("both read", lambda: db.execute("select from pg_stat_replication where flush_lsn > '0/0'").rowcount == 4, 50)
+    assert approve_setup(operator.primaries)
     [(before,)] = db.execute("select pg_current_wal_lsn()")
     confirmed = "select from pg_replication_slots where coalesce(confirmed_flush_lsn, restart_lsn) > %s::pg_lsn + 50000"
     with ThreadPoolExecutor() as pool, regions_cut_off(operator):
-        waiting = pool.submit(pay, new_writer(operator, user=user))
-        until(
-            "it has committed",
-            lambda: db.execute("select from pg_stat_activity where query ~ '^.with .*with_chain'").rowcount,
-            50,
-        )
+        waiting = pool.submit(pay, new_writer(operator), payment := uuid4())
+        until("it has committed", lambda: payment in payments(db), 50)
+        time.sleep(0.2)
         db.execute("select pg_logical_emit_message(true, 'later', repeat('x', 60000))")
         until("both tools have confirmed it", lambda: db.execute(confirmed, [before]).rowcount == 2, 50)
         time.sleep(0.3)
@@ -238,198 +252,50 @@ def test_a_feed_of_changes_and_an_archive_of_the_log_do_not_count(operator, serv
     assert waiting.result()
 
 
-@pytest.mark.parametrize("user", ["app", "postgres"])
-def test_a_feed_of_changes_does_not_stand_in_for_a_region_without_a_slot(operator, servers, stack, tmp_path, user):
-    db, writers = operator.primaries[EU], stack.enter_context(operator.connect(EU, user=user, dbname="postgres"))
-    db.execute(
-        f"""create subscription lost connection 'host=127.0.0.1 port={servers.ports["5501"]}' publication everything
-            with (enabled = false, create_slot = false, slot_name = none, copy_data = false)"""
-    )
-    stack.callback(db.execute, "drop subscription lost")
-    feed = ["-S", "feed", "-d", "postgres", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
-    feed += ["-o", "proto_version=1", "-o", "publication_names=everything"]
-    stack.enter_context(slot(operator, "feed", "pgoutput"))
-    with regions_cut_off(operator):
-        [(position,)] = db.execute("select pg_logical_emit_message(true, 'later', '') - '0/0'")
-        confirmed = "select from pg_replication_slots where slot_name = 'feed' and confirmed_flush_lsn - '0/0' > %s"
-        with running(servers, "pg_recvlogical", *feed):
-            until("the feed has confirmed it", lambda: db.execute(confirmed, [position]).rowcount == 1, 50)
-            assert receivers_of(writers).flushed() < position
-        until("the feed has left", lambda: db.execute(f"{confirmed} and not active", [position]).rowcount == 1, 50)
-        assert receivers_of(writers).flushed() < position
-
-
-@pytest.fixture
-def lone(operator, stack):
-    """A connection to the database "lone" of eu-west, which subscribes to nothing, and has the slot "feed"."""
-    operator.primaries[EU].execute("create database lone")
-    stack.callback(operator.primaries[EU].execute, "drop database lone with (force)")
-    db = stack.enter_context(operator.connect(EU, dbname="lone"))
-    install(db)
-    db.execute("create publication changes for all tables")
-    db.execute("select pg_create_logical_replication_slot('feed', 'pgoutput')")
-    in_use = "select from pg_replication_slots where database = 'lone' and active"
-    stack.callback(until, "the feed has ended", lambda: not db.execute(in_use).rowcount, 50)
-    return db
-
-
-@pytest.mark.parametrize("user", ["app", "postgres"])
-def test_a_feed_of_changes_does_not_stand_in_for_the_replica_of_a_lone_primary(
-    operator, servers, stack, tmp_path, lone, user
-):
-    stack.enter_context(slot(operator, "replica_that_is_down"))
-    feed = ["-S", "feed", "-d", "lone", "--start", "-f", tmp_path / "feed", "-s", "1", "-F", "1"]
-    feed += ["-o", "proto_version=1", "-o", "publication_names=changes"]
-    stack.enter_context(running(servers, "pg_recvlogical", *feed))
-    connect = partial(operator.connect, dbname="lone", user=user)
-    writer = Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=5)
-    with pytest.raises(MaybeCommitted, match="replica_that_is_down"), writer.transaction():
-        pass
-
-
-@pytest.fixture
-def subscribe(operator, servers, stack, lone):
-    """Subscribes a database of us-east to a publication of ``lone``, by the slot "feed". Returns that database."""
-    operator.primaries[US].execute("create database mirror")
-    stack.callback(operator.primaries[US].execute, "drop database mirror with (force)")
-    mirror = stack.enter_context(operator.connect(US, dbname="mirror"))
-    install(mirror)
-
-    def to(publication):
-        mirror.execute(
-            f"""create subscription feed connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
-                publication {publication} with (origin = none, create_slot = false, copy_data = false)"""
-        )
-        stack.callback(mirror.execute, "drop subscription feed")
-        reading = "select from pg_replication_slots where slot_name = 'feed' and active"
-        until("it reads", lambda: lone.execute(reading).rowcount, 50)
-        return mirror
-
-    return to
-
-
-def test_a_lone_primary_waits_for_its_subscriber_but_not_in_place_of_its_replica(operator, stack, lone, subscribe):
-    odd = '"Ann\'s ""all"""'
-    lone.execute(f"create publication {odd} for all tables")
-    lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
-    mirror = subscribe(odd)
-    sequencer = Sequencer(operator.zookeeper, f"/{uuid4()}")
-    with Writer(sequencer, EU, partial(operator.connect, dbname="lone"), timeout=60).transaction():
-        pass
-    assert mirror.execute("table chain").rowcount == 1
-    stack.enter_context(slot(operator, "replica_that_is_down"))
-    for user in ("app", "postgres"):
-        writer = Writer(sequencer, EU, partial(operator.connect, dbname="lone", user=user), timeout=SHORT)
-        with pytest.raises(MaybeCommitted, match=r"no second server.*replica_that_is_down"), writer.transaction():
-            pass
-
-
-@pytest.mark.parametrize(
-    "sql",
-    [
-        pytest.param("create publication reports", id="other tables"),
-        pytest.param("create publication reports for all tables with (publish = 'delete')", id="no inserts"),
-        pytest.param("create publication reports; create publication feed for all tables", id="the slot's namesake"),
-    ],
-)
-def test_a_subscriber_that_does_not_receive_the_chain_is_no_receiver(lone, subscribe, sql):
-    lone.execute(sql)
-    lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
-    subscribe("reports")
-    assert receivers_of(lone).is_alone()
-
-
-def test_a_subscriber_to_the_chain_alone_does_not_stand_in_for_a_region(operator, servers, stack):
+def test_a_subscriber_on_the_same_server_does_not_count(operator, servers, stack):
     eu = operator.primaries[EU]
-    eu.execute("create publication audit for table chain")
-    stack.callback(eu.execute, "drop publication audit")
-    operator.primaries[US].execute("create database audit")
-    stack.callback(operator.primaries[US].execute, "drop database audit with (force)")
-    audit = stack.enter_context(operator.connect(US, dbname="audit"))
-    audit.execute("create table chain (zk_id bigint, node_id text, hash text)")
-    audit.execute(
-        f"""create subscription audit connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=postgres'
-            publication audit with (origin = none, copy_data = false, synchronous_commit = local)"""
+    eu.execute("create database reports")
+    stack.callback(eu.execute, "drop database reports with (force)")
+    stack.enter_context(slot(operator, "from_eu_west", "pgoutput"))
+    reports = stack.enter_context(operator.connect(EU, dbname="reports"))
+    reports.execute("create table chain (zk_id bigint, node_id text, hash text); create table payment (id uuid)")
+    alter = "alter subscription reports"
+    reports.execute("create table account (id int, balance int)")
+    reports.execute(
+        f"""create subscription reports connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=postgres'
+            publication everything with (origin = none, copy_data = false, synchronous_commit = local,
+                                         create_slot = false, slot_name = from_eu_west)"""
     )
-    stack.callback(audit.execute, "drop subscription audit")
-    reading = "select from pg_stat_replication where application_name = 'audit' and state = 'streaming'"
-    until("it reads", lambda: eu.execute(reading).rowcount, 50)
+    stack.callback(
+        reports.execute,
+        f"{alter} disable; {alter} set (slot_name = none); drop subscription reports",
+    )
+    assert approve_setup(operator.primaries)
     with regions_cut_off(operator):
         with pytest.raises(MaybeCommitted, match="no second server"):
             pay(new_writer(operator, timeout=SHORT))
-        until("the subscriber has the entry", lambda: audit.execute("table chain").rowcount, 50)
-        assert [each.is_identified for each in receivers_of(eu).receivers if each.name == "audit"] == [False]
+        until("the subscriber has it", lambda: payments(reports), 50)
 
 
-def test_regions_count_although_they_read_a_publication_of_another_name(operator, servers, stack):
-    eu = operator.primaries[EU]
-    eu.execute("create publication renamed for all tables")
-    stack.callback(eu.execute, "drop publication renamed")
-    from_eu = f"^from_{servers.ports['5502']}_"
-
-    def read(publication):
-        for node in operator.primaries.keys() - {EU}:
-            db = operator.primaries[node]
-            [(name,)] = db.execute("select subname from pg_subscription where subname ~ %s", [from_eu])
-            db.execute(f"alter subscription {name} set publication {publication} with (refresh = false)")
-        reading = "select from pg_stat_activity where backend_type = 'walsender' and strpos(query, %s) > 0"
-        until("both read it", lambda: eu.execute(reading, [publication]).rowcount == 2, 50)
-
-    read("renamed")
-    stack.callback(read, "everything")
-    assert pay(new_writer(operator))
-
-
-def test_a_subscriber_to_one_of_the_regions_two_publications_is_not_identified(servers, stack, lone, subscribe):
-    lone.execute("create publication entries for table chain")
-    lone.execute("select pg_replication_slot_advance('feed', pg_current_wal_lsn())")
-    lone.execute(
-        f"""create subscription lost connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
-            publication entries, changes with (enabled = false, create_slot = false, slot_name = none)"""
-    )
-    stack.callback(lone.execute, "drop subscription lost")
-    subscribe("entries")
-    reported = "select from pg_stat_replication where application_name = 'feed' and replay_lsn is not null"
-    until("it has reported", lambda: lone.execute(reported).rowcount, 50)
-    assert [each.is_identified for each in receivers_of(lone).receivers] == [False]
-
-
-@pytest.mark.parametrize(
-    ("command", "is_in_mesh", "applied", "counts"),
-    [
-        pytest.param("{}, origin 'none')", True, 1, True, id="as a region does"),
-        pytest.param("{}, origin 'any')", False, 1, True, id="the subscriber of a lone primary may take any origin"),
-        pytest.param("{}, origin 'any')", True, 1, False, id="a subscriber to a mesh that takes any origin"),
-        pytest.param("{}, origin 'none')", True, 0, False, id="a feed that applies nothing"),
-        pytest.param(" {})", False, 1, False, id="a feed that indents its command"),
-    ],
-)
-def test_a_reader_is_identified_only_if_it_asks_and_reports_like_a_region(
-    operator, servers, stack, lone, command, is_in_mesh, applied, counts
-):
-    if is_in_mesh:
-        lone.execute(
-            f"""create subscription lost connection 'host=127.0.0.1 port={servers.ports["5502"]} dbname=lone'
-                publication changes with (enabled = false, create_slot = false, slot_name = none, copy_data = false)"""
-        )
-        stack.callback(lone.execute, "drop subscription lost")
-    start = """START_REPLICATION SLOT feed LOGICAL 0/0 (proto_version '1', publication_names '"changes"'"""
-    with closing(psycopg.connect(lone.info.dsn, password=password(servers), replication="database")) as reader:
-        reader.pgconn.exec_(command.format(start).encode())
-        reader.pgconn.put_copy_data(struct.pack("!cQQQQ?", b"r", 1, 0, applied, 0, False))  # a status update
-        reader.pgconn.flush()
-        reported = "select from pg_stat_replication where write_lsn = '0/1'"
-        until("it has reported", lambda: lone.execute(reported).rowcount, 50)
-        assert any(each.is_identified for each in receivers_of(lone).receivers) is counts
-
-
-def test_unused_slots_hide_the_regions_only_from_a_role_that_cannot_identify_them(operator):
-    with slot(operator, "unused", "pgoutput"):
-        assert pay(new_writer(operator, user="app"))
-        with slot(operator, "forgotten", "pgoutput"):
-            assert pay(new_writer(operator))
-            with pytest.raises(MaybeCommitted, match="grant the role pg_read_all_stats"):
-                pay(new_writer(operator, user="app", timeout=SHORT))
+def test_a_lone_primary_with_a_slot_needs_a_replica_and_waits_for_it(operator, servers, stack):
+    operator.primaries[EU].execute("create database lone")
+    stack.callback(operator.primaries[EU].execute, "drop database lone with (force)")
+    connect = partial(operator.connect, dbname="lone")
+    install(db := stack.enter_context(connect(EU)))
+    approve_setup({EU: db})
+    writer = Writer(Sequencer(operator.zookeeper, f"/{uuid4()}"), EU, connect, timeout=SHORT)
+    with slot(operator, "replica_that_is_down"):
+        with pytest.raises(SetupError, match="the slot replica_that_is_down is new"), writer.transaction():
+            pass
+        with pytest.raises(SetupError, match="none of its readers is a connected replica"):
+            approve_setup({EU: db})
+    with replica(servers, operator):
+        approve_setup({EU: db})
+        with replace(writer, timeout=60).transaction():
+            pass
+        servers.shell("pg_ctl stop -D data-replica")
+        with pytest.raises(MaybeCommitted, match="readers of the slots replica are not"), writer.transaction():
+            pass
 
 
 # Lost disks
@@ -437,76 +303,229 @@ def test_unused_slots_hide_the_regions_only_from_a_role_that_cannot_identify_the
 
 def pay_until(ended, writer, acknowledged, pause):
     while not ended.wait(pause):
-        with suppress(NotCommitted, MaybeCommitted):
+        try:
             acknowledged.append(pay(writer))
+        except OrderError:
+            ended.wait(0.05)
 
 
-def lose_a_disk_under_load(operator, servers, seed):
-    """Destroy the primary of eu-west, shortly after its log has stopped leaving it. Returns what was acknowledged."""
-    db, chance, acknowledged, ended = operator.primaries[EU], random.Random(seed), [], threading.Event()
+@contextmanager
+def under_load(operator):
+    """All regions pay during the block. Gives the acknowledged payments."""
+    acknowledged, ended = [], threading.Event()
     batches = new_writer(operator, BatchWriter, timeout=SHORT)
     clients = [(batches, 0)] * 4 + [(new_writer(operator, node_id=each, timeout=SHORT), 0.1) for each in (US, EU, AP)]
     with ThreadPoolExecutor(len(clients)) as pool, ExitStack() as stack:
         stack.callback(ended.set)
         paying = [pool.submit(pay_until, ended, writer, acknowledged, pause) for writer, pause in clients]
-        enough = chance.randrange(20, 60)
-        until("the load runs", lambda: len(acknowledged) > enough, 120)
-        pids = []
-        for kind in chance.sample(["logical", "physical"], 2):  # so that either may be ahead
-            pids += senders(db, kind)
-            stack.enter_context(frozen(pids.copy()))
-            time.sleep(chance.uniform(0.05, 0.3))
-        until("the primary is ahead", lambda: payments(db) - payments(operator.primaries[US]), 60)
-        data = servers.project / f"data-{servers.ports['5502']}"
-        os.kill(int((data / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)
-        for pid in pids:
-            os.kill(pid, signal.SIGKILL)
-        until("it has ended", lambda: not (data / "postmaster.pid").exists(), 60)
-        shutil.rmtree(data)
+        yield acknowledged
     for each in paying:
         each.result()
-    return set(acknowledged)
 
 
-def recover(operator, servers, stack):
-    """The steps of "Recover from a lost disk"."""
+def let_pay(acknowledged, count):
+    enough = len(acknowledged) + count
+    until("the load runs", lambda: len(acknowledged) > enough, 120)
+
+
+def destroy_europe(servers, pids=()):
+    data = servers.project / f"data-{servers.ports['5502']}"
+    os.kill(int((data / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)
+    for pid in pids:
+        os.kill(pid, signal.SIGKILL)
+    until("it has ended", lambda: not (data / "postmaster.pid").exists(), 60)
+    shutil.rmtree(data)
+
+
+def start_europe(operator, servers, stack, how):
+    """Start the primary of eu-west again: "empty", from the folder "data-snapshot", or by promoting "data-replica"."""
     port = servers.ports["5502"]
-    servers.shell(f"""
-        if [ -d data-replica ]; then
-            pg_ctl promote -D data-replica; pg_ctl stop -D data-replica; mv data-replica data-{port}
-        else
-            echo "$PGPASSWORD" | initdb -D data-{port} -U postgres -A scram-sha-256 --pwfile <(cat) -E UTF8 --no-sync
-        fi
-        pg_ctl start -D data-{port} -l {port}.log -o '-p {port} -c wal_level=logical -c unix_socket_directories='""")
-    [script] = re.findall(r"(?ms)^```sh\n(.*?)^```", (ROOT / "docs/core/operations.md").read_text())
-    servers.shell(re.sub("|".join(servers.ports), lambda found: servers.ports[found[0]], script))
+    prepare = {
+        "empty": f'echo "$PGPASSWORD" | initdb -D data-{port} -U postgres -A scram-sha-256 --pwfile <(cat) -E UTF8 -N',
+        "data-replica": f"pg_ctl promote -D data-replica; pg_ctl stop -D data-replica; mv data-replica data-{port}",
+        "data-snapshot": f"mv data-snapshot data-{port}; rm data-{port}/postmaster.pid",
+    }
+    options = f"-p {port} -c wal_level=logical -c unix_socket_directories= -c scram_iterations=1"
+    servers.shell(f"""{prepare[how]}; pg_ctl start -D data-{port} -l {port}.log -o '{options}'
+                      psql -q -p {port} -c "alter role postgres password '$PGPASSWORD'" """)
     operator.primaries[EU] = stack.enter_context(operator.connect(EU))
-    report = check_setup(operator.primaries)
+
+
+def take_snapshot(operator, servers):
+    """Copy the disk of eu-west at one moment."""
+    data = servers.project / f"data-{servers.ports['5502']}"
+    postmaster = psutil.Process(int((data / "postmaster.pid").read_text().split()[0]))
+    with frozen([postmaster.pid]), ExitStack() as stack:
+        for child in postmaster.children():
+            with suppress(ProcessLookupError):
+                stack.enter_context(frozen([child.pid]))
+        servers.shell(f"cp -a {data.name} data-snapshot")
+
+
+def recover(operator, servers, distrusted=""):
+    """The last steps of "Recover from a lost disk"."""
+    [script] = re.findall(r"(?ms)^```sh\n(.*?)^```", (ROOT / "docs/core/operations.md").read_text())
+    script = script.replace('distrusted=""', f'distrusted="{distrusted}"')
+    servers.shell(re.sub("|".join(servers.ports), lambda found: servers.ports[found[0]], script))
+    report = approve_setup(operator.primaries)
     assert report, report
     operator.zookeeper.set(PATH, b"")
 
 
-def lost_payments(operator, servers, stack, seed, has_replica):
-    with replica(servers, operator) if has_replica else ExitStack():
-        acknowledged = lose_a_disk_under_load(operator, servers, seed)
-        recover(operator, servers, stack)
+def missing(operator, acknowledged):
     survivors = everywhere(operator, "select id from payment order by id")
     assert verify(*operator.primaries.values())
-    return acknowledged - {payment for (payment,) in survivors}
+    return set(acknowledged) - {payment for (payment,) in survivors}
 
 
+def lose_a_disk(operator, servers, stack, chance, has_replica):
+    """Destroy the primary of eu-west, shortly after its log has stopped leaving it. Returns what was acknowledged."""
+    db = operator.primaries[EU]
+    with replica(servers, operator) if has_replica else ExitStack():
+        approve_setup(operator.primaries)
+        with under_load(operator) as acknowledged, ExitStack() as cut:
+            let_pay(acknowledged, chance.randrange(20, 60))
+            pids = []
+            for kind in chance.sample(["logical", "physical"], 2):  # so that either may be ahead
+                pids += senders(db, kind)
+                cut.enter_context(frozen(pids.copy()))
+                time.sleep(chance.uniform(0.05, 0.3))
+            until("the primary is ahead", lambda: payments(db) - payments(operator.primaries[US]), 60)
+            destroy_europe(servers, pids)
+        start_europe(operator, servers, stack, "data-replica" if has_replica else "empty")
+    return acknowledged
+
+
+def promote_a_replica_that_lags(operator, servers, stack, chance):
+    with replica(servers, operator):
+        approve_setup(operator.primaries)
+        with under_load(operator) as acknowledged:
+            let_pay(acknowledged, chance.randrange(5, 30))
+            with frozen(pids := senders(operator.primaries[EU], "physical")):
+                let_pay(acknowledged, chance.randrange(20, 40))
+                destroy_europe(servers, pids)
+            start_europe(operator, servers, stack, "data-replica")
+            with pytest.raises(SetupError, match="eu-west: this server was promoted"):
+                pay(new_writer(operator))
+            time.sleep(chance.uniform(1, 2))  # the writers try to continue
+    return acknowledged
+
+
+def restore_a_snapshot(operator, servers, stack, chance):
+    with under_load(operator) as acknowledged:
+        let_pay(acknowledged, chance.randrange(5, 30))
+        take_snapshot(operator, servers)
+        let_pay(acknowledged, chance.randrange(20, 40))
+        destroy_europe(servers)
+        start_europe(operator, servers, stack, "data-snapshot")
+        time.sleep(chance.uniform(2, 3))  # the writers try to continue
+    return acknowledged
+
+
+LOSSES = {
+    "no replica": partial(lose_a_disk, has_replica=False),
+    "a replica": partial(lose_a_disk, has_replica=True),
+    "a replica that lags": promote_a_replica_that_lags,
+    "a snapshot": restore_a_snapshot,
+}
 REPETITION = pytest.mark.exhaustive("a repetition with other timing")
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=REPETITION) for seed in range(2, 20))])
-def test_every_acknowledged_transaction_survives_a_lost_disk_and_the_manuals_procedure(operator, servers, stack, seed):
-    assert not lost_payments(operator, servers, stack, seed, has_replica=seed % 2 == 1)
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=REPETITION) for seed in range(1, 10))])
+@pytest.mark.parametrize("left", LOSSES)
+def test_every_acknowledged_transaction_survives_a_lost_disk_and_the_manuals_procedure(
+    operator, servers, stack, left, seed
+):
+    acknowledged = LOSSES[left](operator, servers, stack, random.Random(seed))
+    recover(operator, servers)
+    assert not missing(operator, acknowledged)
 
 
 @pytest.mark.exhaustive("it shows that the test above can fail")
-@pytest.mark.parametrize("has_replica", [False, True])
-def test_without_the_wait_a_lost_disk_takes_acknowledged_transactions(
-    operator, servers, stack, monkeypatch, has_replica
+@pytest.mark.parametrize("left", ["no replica", "a replica"])
+def test_without_the_wait_a_lost_disk_takes_acknowledged_transactions(operator, servers, stack, monkeypatch, left):
+    monkeypatch.setattr("pghc.core.guards.second_copy.Receipt.confirm", lambda *_: None)
+    acknowledged = LOSSES[left](operator, servers, stack, random.Random(0))
+    recover(operator, servers)
+    assert missing(operator, acknowledged)
+
+
+@pytest.fixture
+def restored(operator, servers, stack):
+    """Restores eu-west to the moment before ``write()``, and gives its result. No other primary has noticed."""
+
+    def restore(write):
+        everywhere(operator, "select")
+        for node_id in (US, AP):
+            until("all have every entry", lambda: end(operator.primaries[node_id]) == end(operator.primaries[EU]))  # noqa: B023
+        take_snapshot(operator, servers)
+        result = write()
+        for node_id in (US, AP):
+            until("all have every entry", lambda: end(operator.primaries[node_id]) >= end(operator.primaries[EU]))  # noqa: B023
+        [(position,)] = operator.primaries[EU].execute("select pg_current_wal_lsn()")
+        links = [
+            (operator.primaries[node], f"from_{servers.ports['5502']}_to_{operator.primaries[node].info.port}")
+            for node in (US, AP)
+        ]
+        for db, name in links:
+            db.execute(f"alter subscription {name} disable")
+        destroy_europe(servers)
+        start_europe(operator, servers, stack, "data-snapshot")
+        behind = "select pg_logical_emit_message(true, 'later', repeat('x', 10000)) <= %s"
+        while operator.primaries[EU].execute(behind, [position]).fetchone() == (True,):
+            pass  # until its log is longer than the lost one
+        for db, name in links:
+            db.execute(f"alter subscription {name} enable")
+        return result
+
+    return restore
+
+
+@pytest.mark.parametrize("kind", [Writer, BatchWriter])
+def test_a_restored_primary_does_not_fill_the_number_of_a_transaction_that_another_has(
+    operator, servers, restored, kind
 ):
-    monkeypatch.setattr(Receivers, "is_alone", lambda _: True)
-    assert lost_payments(operator, servers, stack, 0, has_replica)
+    writer = new_writer(operator, kind)
+    payment = restored(lambda: pay(writer))
+    last = end(operator.primaries[EU])
+    with pytest.raises(SetupError, match=f"eu-west has lost its transaction {last + 1}, which ap-south has"):
+        pay(writer)
+    assert end(operator.primaries[EU]) == last
+    assert f"lacks entry {last + 1}, which us-east has" in str(check_setup(operator.primaries, timeout=2))
+    with pytest.raises(SetupError, match=f"eu-west: The primary lacks entry {last + 1}"):
+        approve_setup(operator.primaries, timeout=1)
+    recover(operator, servers)
+    assert not missing(operator, [payment])
+
+
+def test_a_batch_does_not_fill_its_own_numbers_on_a_restored_primary(operator, servers, restored):
+    writer = replace(new_writer(operator, BatchWriter, timeout=120), idle_timeout=60)
+    shared = writer._turns._shared
+
+    def write():
+        payment = pay(writer)
+        return payment, end(operator.primaries[EU])
+
+    payment, number = restored(write)
+    shared.batch.replace(range(number, number + 1))  # as if the server had failed within that batch
+    shared.batch.use_up_to(number)
+    with pytest.raises(SetupError, match="has lost its transaction"):
+        pay(writer)
+    recover(operator, servers)
+    assert not missing(operator, [payment])
+
+
+def test_the_recovery_copies_nothing_from_a_restored_primary_whose_chain_has_grown_while_its_peers_were_silent(
+    operator, servers, restored
+):
+    def connect(node_id):
+        return operator.connect(node_id, dbname="postgres" if node_id == EU else "missing")
+
+    payment = restored(lambda: pay(new_writer(operator)))
+    with pytest.raises(MaybeCommitted):
+        pay(replace(new_writer(operator, timeout=SHORT + 2), connect=connect))
+    assert end(operator.primaries[EU]) > end(operator.primaries[US])
+    with pytest.raises(SetupError, match="lacks entry"):
+        approve_setup(operator.primaries, timeout=1)
+    recover(operator, servers, distrusted="5502")
+    assert not missing(operator, [payment])

@@ -23,6 +23,7 @@ from psycopg.types.json import set_json_loads
 from pghc import core
 from pghc.core import check_setup
 from pghc.core.setup import catalog, rows
+from pghc.core.setup.links import check_links
 from pghc.host.initdb import prepared_initdb
 from pghc.host.programs.servers import find_tools
 from tests.helpers import ROOT
@@ -107,7 +108,8 @@ class Mesh:
         self.db[source].execute("select pg_create_logical_replication_slot(%s, 'pgoutput')", [name])
         address = f"host=127.0.0.1 port={self.server.port} user=postgres password={self.server.password}"
         self.db[target].execute(f"""create subscription {name} connection '{address} dbname={source}'
-            publication {publication} with (origin = none, streaming = off, copy_data = false, create_slot = false)""")
+            publication {publication} with (origin = none, streaming = off, synchronous_commit = local,
+                                            copy_data = false, create_slot = false)""")
 
     def empty(self):
         for db in self.db.values():
@@ -146,7 +148,7 @@ class Mesh:
     def check(self, **options):
         report = check_setup(self.db, **{"timeout": PATIENCE} | options)
         assert self.server.password not in f"{report} {report.problems}"
-        return report
+        return without_approval(report)
 
     def repair(self, report):
         print(report)
@@ -176,8 +178,13 @@ def link(source, target):
     return f"{source[:2]}_to_{target[:2]}"
 
 
+def without_approval(report):
+    """test_approval.py has the problems of that kind."""
+    return core.Report(report.nodes, tuple(each for each in report.problems if each.kind != "approval"))
+
+
 def found(report):
-    return {(each.node, each.kind) for each in report.problems}
+    return {(each.node, each.kind) for each in without_approval(report).problems}
 
 
 def on_all(*kinds):
@@ -290,6 +297,9 @@ CASES = {
         at_eu("subscription"),
         "also takes rows",
         change=f"{FROM_US} set (origin = any, streaming = parallel, disable_on_error = true)",
+    ),
+    "a subscription that flushes late": Case(
+        at_eu("subscription"), "flushes late", change=f"{FROM_US} set (synchronous_commit = off)"
     ),
     "a trigger that no longer waits": Case(
         at_eu("chain"),
@@ -498,6 +508,7 @@ CASES = {
 
 IN_EACH_RUN = [
     "a disabled subscription",
+    "a subscription that flushes late",
     "a missing subscription",
     "a column list",
     "an unlogged table",
@@ -525,6 +536,7 @@ def test_the_check_names_a_problem_and_its_repair_works(mesh, name):
     mesh.repair(report)
     mesh.repair(mesh.check())  # a table that a repair has added must be subscribed to
     mesh.passes()
+    assert core.approve_setup(mesh.db, timeout=PATIENCE)
     mesh.replicates(case.write, case.table)
 
 
@@ -601,6 +613,7 @@ def test_the_example_of_the_manual_prints_what_the_page_says(mesh):
     code, said = re.search(r"```python\n(.*?)```\s+```text\n(.*?)\n```", page, re.DOTALL).groups()
     mesh.begin()
     mesh.passes()
+    core.approve_setup(mesh.db)
     mesh.db[EU].execute(f"{FROM_US} disable")
     with pytest.raises(SystemExit) as ended:
         exec(code.replace("pghc_core", "pghc.core"), {"connect": mesh.connect})  # noqa: S102 (our own page)
@@ -676,49 +689,17 @@ def test_a_second_stream_from_one_primary_is_merged_into_the_first(mesh):
     mesh.replicates("insert into account values (1, 1)", "account")
 
 
-def test_a_writing_role_must_be_able_to_recognise_each_subscription(mesh):
-    mesh.begin(f"{ACCOUNT}; grant insert on chain to app")
-    mesh.passes()
-    mesh.db[EU].execute(f"{FROM_US} rename to mirror")
-    until(
-        "it has its new name",
-        lambda: mesh.rows(US, "select from pg_stat_replication where application_name = 'mirror'"),
-    )
-    mesh.db[US].execute("alter role app noinherit")
-    mesh.stack.callback(mesh.db[US].execute, "alter role app inherit; revoke pg_read_all_stats from app")
-    report = mesh.check()
-    assert found(report) == {(US, "rights")}
-    assert "would not count eu-west as a second copy" in str(report)
-    mesh.repair(report)
-    mesh.passes()
-
-
-def unrecognising_roles(mesh):
-    return [each.what.split(" cannot tell")[0] for each in mesh.check(timeout=1).problems if each.kind == "rights"]
-
-
-@pytest.mark.parametrize("name", ["mirror", ""])
-def test_the_writers_of_the_source_recognise_a_subscription_by_the_name_of_its_connection(mesh, name):
+def test_a_subscription_whose_source_is_in_doubt_is_not_guessed(mesh):
     mesh.begin()
-    mesh.db[US].execute('grant insert on chain to app, "The Owner"')
-    mesh.db[US].execute("grant pg_read_all_stats to app with inherit false")  # which gives its sessions nothing
-    mesh.stack.callback(mesh.db[US].execute, "revoke pg_read_all_stats from app")
-    address = f"{mesh.db[US].info.dsn} password={mesh.server.password} application_name={name}"
-    mesh.db[EU].execute(f"{FROM_US} connection '{address}'")
-    until("it reads", lambda: mesh.rows(US, f"select from pg_stat_replication where application_name = '{name}'"))
-    assert unrecognising_roles(mesh) == ['The role "The Owner"', "The role app"]
-
-
-def test_a_subscription_that_cannot_connect_is_recognised_by_its_own_name_unless_it_is_disabled(mesh):
-    mesh.begin(f"{ACCOUNT}; grant insert on chain to app")
-    mesh.db[EU].execute(f"{FROM_US} connection '{mesh.db[US].info.dsn} password=wrong'")
-    unread = f"select from pg_replication_slots where slot_name = '{link(US, EU)}' and not active"
-    until("nothing reads the slot", lambda: mesh.rows(US, unread))
-    assert unrecognising_roles(mesh) == []
-    mesh.db[EU].execute(f"{FROM_US} rename to mirror")
-    assert unrecognising_roles(mesh) == ["The role app"]
-    mesh.db[EU].execute("alter subscription mirror disable")
-    assert unrecognising_roles(mesh) == []
+    catalogs = {node: catalog.PrimaryCatalog(node, db, (), PATIENCE) for node, db in mesh.db.items()}
+    idle = rows.Slot("to_eu", lost=False, active=False, reader=None)  # one server cannot have two slots of this name
+    for node in (US, AP):
+        catalogs[node].slots = {"to_eu": idle}
+    catalogs[EU].subscriptions = [each._replace(slot="to_eu", enabled=False) for each in catalogs[EU].subscriptions]
+    problems = [each for each in check_links(list(catalogs.values()), complete=True) if each.node == EU]
+    assert [(each.kind, each.repair) for each in problems] == [
+        ("unchecked", (f"alter subscription {link(source, EU)} enable",)) for source in (US, AP)
+    ]
 
 
 def test_a_lost_slot_is_made_again_only_if_no_entry_is_lost(mesh):
@@ -729,7 +710,7 @@ def test_a_lost_slot_is_made_again_only_if_no_entry_is_lost(mesh):
     [problem] = mesh.check().problems
     assert (problem.node, problem.kind, problem.repair) == (US, "slot", ())
     assert "eu-west lacks entries 1 to 1" in problem.what
-    mesh.db[US].execute("delete from chain")
+    mesh.db[US].execute("set pghc.may_delete = on; delete from chain")
     mesh.repair(mesh.check())
     mesh.repair(mesh.check())
     mesh.passes()

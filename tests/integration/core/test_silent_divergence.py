@@ -5,8 +5,7 @@ import pytest
 
 from pghc.cluster.databases import schemas
 from pghc.core import SetupError, install
-from pghc.core.guards.primaries import OWNER_ABOVE_READ_COMMITTED
-from pghc.core.guards.tables import WRITTEN
+from pghc.core.guards.tables import WRITTEN, ChangedTable
 from pghc.errors import BadInput
 from pghc.lab.database import Database
 
@@ -40,24 +39,11 @@ def test_a_trigger_that_does_not_fire_for_replicated_rows_is_refused(draft):
         install(draft)
 
 
-def test_subscriptions_that_run_serializable_are_noticed(db, draft):
-    assert not draft.execute(OWNER_ABOVE_READ_COMMITTED).fetchall()
-    draft.execute(f"alter database {db.name} set default_transaction_isolation = 'serializable'")
-    assert draft.execute(OWNER_ABOVE_READ_COMMITTED).fetchall()
-
-
 def test_rows_that_do_not_replicate_are_noticed_on_a_server_that_counts_no_rows(draft):
     draft.execute("set local track_counts = off")
     draft.execute("insert into cart values (1)")
-    assert [(table, why) for table, _, why, *_ in draft.execute(WRITTEN)] == [("public.cart", "unlogged")]
-
-
-def test_if_each_region_names_its_publication_differently_only_those_with_the_chain_count(draft):
-    draft.execute("alter publication everything rename to of_us_east; alter publication of_us_east drop table login")
-    draft.execute("create publication for_analysts for table login, pair where (id > 1)")
-    draft.execute("insert into pair values (1); insert into login default values")
-    obstacles = {table: why for table, _, why, *_ in draft.execute(WRITTEN)}
-    assert obstacles == {"public.pair": "", "public.login": "unpublished"}
+    [written] = map(ChangedTable._make, draft.execute(WRITTEN))
+    assert (written.table, written.obstacle) == ("public.cart", "unlogged")
 
 
 def test_a_materialized_view_shows_the_random_rows_that_its_region_ends_with(db):

@@ -7,11 +7,8 @@ from dataclasses import replace
 
 import psycopg
 import pytest
-from kazoo.exceptions import NoNodeError
-from kazoo.security import make_acl
 
-from pghc.core import NotCommitted, Sequencer, SetupError, change_schema, verify
-from pghc.core.guards.confirmed import path_beside
+from pghc.core import MaybeCommitted, NotCommitted, Sequencer, SetupError, approve_setup, verify
 from pghc.lab.database import Database
 from tests.helpers import ROOT
 from tests.helpers.ordered import everywhere, one_batch
@@ -84,23 +81,6 @@ def restarted(db, region, *, down=(), **options):
     return replace(writer, sequencer=Sequencer(writer.sequencer.zookeeper, writer.sequencer.path), connect=connect)
 
 
-def forget_all_regions(db):
-    """Leave no trace of the other regions' names, as on servers where no writer or change_schema() has run."""
-    sequencer = db.writer(US).sequencer
-    sequencer.zookeeper.set(sequencer.path, b"")
-    with suppress(NoNodeError):
-        sequencer.zookeeper.delete(path_beside(sequencer.path))
-    for region in db.regions:
-        db[region].execute("comment on column chain.node_id is null")
-        db.writer(region).sequencer.last(sync=True)
-
-
-def refresh(admin):
-    own = "select subname from pg_subscription join pg_database d on d.oid = subdbid where datname = current_database()"
-    for (name,) in admin.execute(own).fetchall():
-        admin.execute(f"alter subscription {name} refresh publication with (copy_data = false)")
-
-
 # Rows
 
 
@@ -111,7 +91,6 @@ def refresh(admin):
         ("truncate cart", "cart"),
         ("insert into visit default values", "cart"),
         ("insert into late_visit default values", "cart"),
-        ('declare "Unread" cursor with hold for select shop()', "cart"),
         ("refresh materialized view total", "public.total"),
         ("refresh materialized view concurrently total", "total"),
         ("select lo_from_bytea(0, 'x')", "pg_largeobject"),
@@ -129,7 +108,7 @@ def test_a_table_that_was_created_by_hand_is_refused_until_the_remedy_of_the_lab
     db.alter("")
     for region in db.regions:
         db[region].execute("create table payment (id int primary key)")
-    with pytest.raises(SetupError, match=r"payment, which is in no publication.*db\.alter\(\)"):
+    with pytest.raises(SetupError, match=r"payment, which was not in all regions.*db\.alter\(\)"):
         run(db.writer(US), "insert into payment values (1)")
     db.alter("")
     run(restarted(db, US, down=[EU, AP]), "insert into payment values (2)")
@@ -142,10 +121,9 @@ def test_a_table_that_was_created_by_hand_is_refused_until_the_remedy_of_the_lab
     [
         ("drop table account; {alter} add table account where (id < 10)", "", "insert into account values (10)"),
         ("drop table account; {alter} add table account (id)", "", "update account set balance = 1"),
-        ("set (publish = 'insert')", "set (publish = 'insert, update, delete, truncate')", "delete from account"),
         ("set (publish_via_partition_root)", "set (publish_via_partition_root = false)", "truncate part_low"),
     ],
-    ids=["row filter", "column list", "actions", "via root"],
+    ids=["row filter", "column list", "via root"],
 )
 def test_a_table_that_is_published_in_part_is_refused_even_if_another_publication_has_it_all(
     db, admins, stack, narrow, widen, write
@@ -153,18 +131,11 @@ def test_a_table_that_is_published_in_part_is_refused_even_if_another_publicatio
     alter = "alter publication everything"
     admins[US].execute(f"create publication for_analysts for all tables; {alter} {narrow.format(alter=alter)}")
     widen = widen or f"drop table account; {alter} add table account"
+    stack.callback(db.alter, "")
     stack.callback(admins[US].execute, f"drop publication for_analysts; {alter} {widen}")
-    with pytest.raises(SetupError, match=r"published only in part.*check_setup"):
+    approve_setup(admins)
+    with pytest.raises(SetupError, match=r"was not in all regions, publications.*check_setup"):
         run(db.writer(US), write)
-
-
-def test_a_publication_without_truncate_refuses_only_a_truncate(db, admins, stack):
-    publish = "alter publication everything set (publish = 'insert, update, delete{}')"
-    admins[US].execute(publish.format(""))
-    stack.callback(admins[US].execute, publish.format(", truncate"))
-    run(db.writer(US), "update account set balance = balance")
-    with pytest.raises(SetupError, match="visit, which is published only in part"):
-        run(db.writer(US), "truncate visit")
 
 
 def test_a_write_to_a_foreign_table_is_refused(db, admins, stack):
@@ -287,8 +258,10 @@ def test_emptying_a_local_table_excuses_no_staging_table(db):
 
 def test_a_block_may_not_create_a_local_table_whose_rows_would_stop_the_other_regions(db, admins, stack):
     admins[US].execute("create schema shop; grant all on schema shop to pghc")
+    stack.callback(db.alter, "")
     stack.callback(admins[US].execute, "drop schema shop cascade")
     admins[US].execute("alter publication everything add tables in schema shop")
+    approve_setup(admins)
     writer = db.writer(US, local=["cache"], **PATIENT)
     with pytest.raises(SetupError, match=r"shop\.cache, which is local but published.*unlogged"):
         run(writer, "create table shop.cache (id int primary key)")
@@ -312,75 +285,54 @@ def test_a_truncate_that_cannot_be_checked_is_not_committed(db):
     assert db[US].execute("table account").rowcount
 
 
-# New tables
+# A block's own COMMIT and ROLLBACK
+
+RAISE = "update account set balance = balance + 1000"
 
 
-@pytest.fixture
-def new_table(db, admins, stack):
-    """A published table that no subscription has yet, on primaries that do not know each other's names."""
-    forget_all_regions(db)
-    for region in db.regions:
-        db[region].execute("create table fresh (id int primary key)")
-        admins[region].execute("alter publication everything add table fresh")
-        stack.callback(db[region].execute, "drop table fresh")
-    stack.callback(db.settle)
+@pytest.mark.parametrize(
+    "script",
+    [
+        f"begin; {RAISE}; commit",
+        f"{RAISE}; end; {RAISE}",
+        f"{RAISE}; commit and chain",
+        f"savepoint mine; rollback to mine; {RAISE}; commit",
+        f"rollback; {RAISE}",
+        "rollback; create table fresh (id int)",
+    ],
+)
+@both_writers
+def test_a_script_that_ends_the_transaction_commits_nothing(db, script):
+    writer, before = db.writer(US, **PATIENT), everywhere(db, "table account")
+    with pytest.raises(SetupError, match=r"ran COMMIT or ROLLBACK\. Nothing was committed"):
+        run(writer, script)
+    run(writer, "update account set balance = balance")  # its number is filled, and the session can write again
+    assert everywhere(db, "table account") == before
 
 
-@pytest.mark.usefixtures("new_table")
-def test_a_new_table_needs_a_region_that_has_never_written_and_change_schema_speaks_for_it(db, admins):
-    run(db.writer(EU))
-    refresh(admins[US])
-    refresh(admins[EU])
-    with pytest.raises(SetupError, match=r"fresh, but not every other primary has confirmed.*change_schema\(\)"):
-        run(db.writer(US), "insert into fresh values (1)")
-    run(db.writer(US), "update account set balance = balance")
-    change_schema(admins, "")
-    run(restarted(db, US, down=[EU, AP]), "insert into fresh values (2)")
-    assert db.settle()
-    assert everywhere(db, "table fresh") == [[(2,)]] * 3
+@pytest.mark.parametrize("ending", ["commit", "rollback"])
+def test_a_block_that_continues_after_the_end_of_its_transaction_can_only_read(db, ending):
+    def continue_after_the_end(connection):
+        with suppress(psycopg.Error):
+            connection.execute(ending)
+        assert connection.execute("table account").rowcount
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+            connection.execute(f"begin; {RAISE}; commit")
+        connection.execute("rollback")
+
+    before = everywhere(db, "table account")
+    with pytest.raises(MaybeCommitted), db.writer(US, **PATIENT).transaction() as connection:
+        continue_after_the_end(connection)
+    assert everywhere(db, "table account") == before
 
 
-@pytest.mark.usefixtures("new_table")
-def test_a_restarted_writer_uses_what_was_confirmed_while_a_region_is_down(db, admins):
-    for region in (EU, AP, US):
-        refresh(admins[region])
-        run(db.writer(region))
-    run(restarted(db, US, down=[AP]), "insert into fresh values (1)")
-
-    assert db.settle()
-    for region in db.regions:  # another table of the same name
-        db[region].execute("drop table fresh; create table fresh (id int primary key)")
-        admins[region].execute("alter publication everything add table fresh")
-    refresh(admins[US])
-    refresh(admins[EU])
-    with pytest.raises(SetupError, match="not every other primary has confirmed"):
-        run(restarted(db, US, down=[AP]), "insert into fresh values (2)")
-
-
-@pytest.mark.usefixtures("new_table")
-def test_a_second_node_id_does_not_confirm_for_a_third_region(db, admins):
-    refresh(admins[US])
-    refresh(admins[EU])
-
-    def connect(name):
-        return db.connect(EU if name == "renamed" else name)
-
-    run(db.writer(EU))
-    run(replace(db.writer(EU), node_id="renamed", connect=connect))
-    assert db.settle()
-    with pytest.raises(SetupError, match="not every other primary has confirmed"):
-        run(replace(db.writer(US), connect=connect), "insert into fresh values (1)")
-
-
-def test_a_first_table_that_a_region_was_seen_to_lack_stays_refused_while_that_region_is_down(db, admins, stack):
-    forget_all_regions(db)
-    run(db.writer(AP))
-    assert db.settle()
-    stack.callback(db.alter, "")
-    db[AP].execute("drop table part_low; create table part_low partition of part for values from (0) to (10)")
-    for down in [], [AP]:
-        with pytest.raises(SetupError, match="part_low, which was last seen missing from a subscription of ap-south"):
-            run(restarted(db, US, down=down), "insert into part values (5)")
+@both_writers
+def test_a_block_may_close_its_cursors_but_leave_none_for_the_commit(db):
+    writer = db.writer(US, **PATIENT)
+    run(writer, "declare mine cursor with hold for select 1", "close all")
+    run(writer, "select")
+    with pytest.raises(SetupError, match="WITH HOLD open"):
+        run(writer, 'declare "Unread" cursor with hold for select 1')
 
 
 # Sequences
@@ -402,27 +354,19 @@ def test_a_number_that_another_region_could_draw_is_refused(db, draw):
         run(restarted(db, US, down=[EU, AP]), draw)
 
 
-def test_a_number_of_an_identity_column_is_refused_if_the_role_cannot_see_its_sequence(db, stack):
-    db[US].execute("alter sequence receipt_number_seq increment 10; revoke all on receipt_number_seq from pghc")
-    stack.callback(db[US].execute, "alter sequence receipt_number_seq increment 1")
-    stack.callback(db[US].execute, "grant all on receipt_number_seq to pghc")
-    with pytest.raises(SetupError, match=r"grant usage on sequence public\.receipt_number_seq"):
-        run(restarted(db, US, down=[EU, AP]), "insert into receipt default values")
-
-
 def test_a_sequence_needs_no_values_of_its_own_if_it_or_its_table_is_local(db):
     run(db.writer(US, local=["cart", "ticket"]), "insert into cart default values", "select nextval('ticket')")
 
 
 @pytest.fixture
 def counter(db, stack):
-    """Creates a sequence with other options in each region. No region knows the name of another."""
+    """Creates a sequence with other options in each region, and approves the set-up."""
 
     def create(*options):
-        forget_all_regions(db)
         for region, own in zip((US, EU, AP), options, strict=True):
             db[region].execute(f"create sequence counter {own}")
             stack.callback(db[region].execute, "drop sequence counter")
+        approve_setup({region: db[region] for region in db.regions})
         return "select nextval('counter')"
 
     return create
@@ -443,45 +387,34 @@ def test_sequences_with_values_of_their_own_work_from_the_first_transaction_and_
         run(restarted(db, region, down={US, EU, AP} - {region}), draw)
 
 
-def test_a_region_cannot_draw_what_an_unreachable_one_has_claimed(db, counter):
-    draw = counter("increment 10", "increment 10", "increment 10 start 3")
-    run(db.writer(US), draw)
-    with pytest.raises(SetupError, match="that us-east could draw, too"):
-        run(restarted(db, EU, down=[US]), draw)
-    db[US].execute("alter sequence counter restart with 102")  # us-east gives up its claim
-    run(db.writer(EU), draw)
+@pytest.mark.parametrize("third", ["", "increment 10", "increment 3 start 3"])
+def test_no_region_draws_from_a_sequence_that_overlaps_in_one(db, counter, third):
+    draw = counter("increment 10", "increment 10 start 2", third)
+    for region in US, EU:
+        with pytest.raises(SetupError, match="could draw, too"):
+            run(db.writer(region), draw)
 
 
-def test_a_claim_that_cannot_be_checked_names_what_its_region_lacks(db, counter):
-    draw = counter("increment 10", "increment 10", "increment 10 start 3")
-    run(db.writer(US), draw)
-    db[US].execute("alter sequence counter restart with 102; revoke select on counter from pghc")
-    with pytest.raises(SetupError, match=r"If us-east has changed its values.*`select` on the sequence"):
-        run(db.writer(EU), draw)
-    db[US].execute("grant select on counter to pghc")
-    run(db.writer(EU), draw)
-
-
-def test_no_number_is_taken_while_no_publication_sends_the_chain(db, admins):
-    assert db.settle()
-    writer = db.writer(US)
-    before = writer.sequencer.last(sync=True)
-    [(name,)] = admins[US].execute("select quote_ident(pubname) from pg_publication")
-    admins[US].execute(f"alter publication {name} set (publish = 'update')")
-    try:
-        with pytest.raises(SetupError, match="no publication sends the table chain"):
-            run(writer)
-    finally:
-        admins[US].execute(f"alter publication {name} set (publish = 'insert, update, delete, truncate')")
-    assert writer.sequencer.last(sync=True) == before
-
-
-def test_a_sequence_is_refused_if_another_region_has_not_changed_its_copy(db, counter):
-    draw = counter("increment 10", "increment 10 start 2", "")
-    run(db.writer(AP))
-    assert db.settle()
-    with pytest.raises(SetupError, match="that ap-south could draw, too"):
+@pytest.mark.parametrize("change", ["increment 1", "cycle", "restart 2"])
+def test_a_sequence_that_has_changed_since_the_approval_is_refused(db, counter, change):
+    draw = counter(*(f"increment 10 start {start}" for start in (1, 2, 3)))
+    db[US].execute(f"alter sequence counter {change}")
+    with pytest.raises(SetupError, match="could draw, too"):
         run(db.writer(US), draw)
+
+
+def test_a_sequence_may_return_to_its_start_only_if_those_values_are_its_own(db, counter):
+    draw = counter("maxvalue 999", "start 1000 maxvalue 1999", "start 2000")
+    run(db.writer(EU), draw)
+    db[AP].execute("alter sequence counter start 1 restart 2000")
+    admins = {region: db[region] for region in db.regions}
+    approve_setup(admins)
+    run(db.writer(AP), draw)
+    with pytest.raises(SetupError, match="could draw, too"):
+        run(db.writer(AP), "select setval('counter', 1, false)", draw)
+    db[AP].execute("alter sequence counter start 2000 restart 2500")
+    approve_setup(admins)
+    run(db.writer(AP), "select setval('counter', 2000, false)", draw)
 
 
 def test_a_sequence_that_is_set_to_the_values_of_another_region_is_refused_even_within_a_batch(db, counter):
@@ -494,7 +427,7 @@ def test_a_sequence_that_is_set_to_the_values_of_another_region_is_refused_even_
     blocks = [execute(draw), execute("select setval('counter', 102)"), execute(draw)]
     first, *refused = one_batch(db.batch_writer(US, **PATIENT), blocks)
     assert first.exception() is None
-    assert all("that eu-west could draw, too" in str(each.exception()) for each in refused)
+    assert all("that another region could draw, too" in str(each.exception()) for each in refused)
 
 
 def test_a_restart_hides_no_number_after_a_block_of_the_same_batch_that_has_only_restarted(db, counter):
@@ -504,26 +437,13 @@ def test_a_restart_hides_no_number_after_a_block_of_the_same_batch_that_has_only
     assert [type(each.exception()) for each in done] == [type(None), SetupError]
 
 
-def test_a_number_is_refused_if_neither_a_region_can_be_asked_nor_a_claim_be_stored(db, counter, stack):
-    draw = counter(*(f"increment 10 start {start}" for start in (1, 2, 3)))
-    sequencer = db.writer(US).sequencer
-    path = sequencer.zookeeper.create(path_beside(sequencer.path), acl=[make_acl("world", "anyone", read=True)])
-    stack.callback(sequencer.zookeeper.delete, path)
-    with pytest.raises(SetupError, match=r"read and write .*\.confirmed"):
-        run(db.writer(US), draw)
-
-
 @pytest.mark.timing
-def test_a_block_is_not_idle_while_the_writer_asks_the_other_regions(db, counter):
+def test_a_block_is_not_idle_while_the_writer_opens_its_second_connection(db):
     def connect(name):
-        if name != US:
-            time.sleep(1.5)
+        time.sleep(1.5)
         return db.connect(name)
 
-    draw = counter(*(f"increment 10 start {start}" for start in (1, 2, 3)))
-    run(db.writer(EU))
-    assert db.settle()
-    run(replace(db.writer(US, timeout=120, idle_timeout=1), connect=connect), draw)
+    run(replace(db.writer(US, timeout=120, idle_timeout=1), connect=connect), "truncate visit", on=db.connect(US))
 
 
 def test_the_repairs_of_check_setup_give_each_region_its_own_numbers(cluster):

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tomllib
 
+import psycopg
 import pytest
 
 from pghc import core
@@ -37,7 +38,7 @@ print(statements._log.name, stalls.log.name)"""
 def public_callables():
     for name in core.__all__:
         value = getattr(core, name)
-        if inspect.isclass(value) and issubclass(value, Exception):
+        if inspect.isclass(value) and issubclass(value, Exception | psycopg.Connection):
             continue
         yield pytest.param(value, id=name)
         for method_name, method in inspect.getmembers(value, inspect.isfunction):

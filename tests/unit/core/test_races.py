@@ -12,14 +12,13 @@ from kazoo import exceptions as zk
 
 from pghc.core import NotCommitted, Row, SetupError, Writer
 from pghc.core.chain import START
-from pghc.core.guards import confirmed, guard, paths, primaries, requests, subscribers
+from pghc.core.guards import guard, paths, requests
 from pghc.core.guards.arguments import Limits
 from pghc.core.guards.outcome import CommitProgress
 from pghc.core.guards.owners import OWNS, Owners
 from pghc.core.guards.stalls import Stalls
 from pghc.core.sequencer import Owner
 from pghc.core.support.checks import check_sequencer
-from pghc.core.support.subscriptions import Note, ReceivedTable
 
 US, EU = "us-east", "eu-west"
 
@@ -89,15 +88,6 @@ def test_a_zookeeper_server_that_lags_is_not_taken_for_one_that_has_lost_numbers
     check_sequencer(Mock(last=lambda _, sync=False: 7 if sync else 6), US, 7, 60)
 
 
-def test_a_connection_for_filling_is_not_recorded_as_the_primary_of_another_writer(monkeypatch):
-    known_ids = Mock(return_value={})
-    monkeypatch.setattr(primaries, "known_ids", known_ids)
-    monkeypatch.setattr(primaries, "query", lambda *_: [("some id",)])
-    own = primaries.Primaries(Mock(), US, Mock(), Mock(), time.monotonic() + 60)
-    own.check_other(Mock(), EU)
-    assert known_ids.call_args.args[-1] == {}
-
-
 def test_a_writer_shows_that_it_lives_before_it_asks_for_its_number(monkeypatch):
     steps = Mock(last=lambda _: 0)
     monkeypatch.setattr(guard, "announce", steps.announce)
@@ -126,7 +116,9 @@ def owners(monkeypatch):
     locks = {US: [(OWNS, 2)], EU: []}
     sequencer = Mock(last=lambda _: 4, owner=lambda number, _: Owner(EU if number % 2 else US, 0))
     monkeypatch.setattr("pghc.core.guards.owners.query", lambda there, *_: Mock(fetchall=lambda: locks[there.node_id]))
-    return Owners(sequencer, lambda name: nullcontext(Mock(node_id=name)), time.monotonic() + 60)
+    return Owners(
+        Mock(sequencer=sequencer, open=lambda name: nullcontext(Mock(node_id=name)), deadline=time.monotonic() + 60)
+    )
 
 
 def test_a_writer_is_not_taken_for_dead_because_another_primary_lacks_its_lock(owners):
@@ -141,31 +133,17 @@ def test_a_connection_that_broke_during_a_fill_is_not_used_again(owners):
         assert there is not broken
 
 
-def test_a_primary_that_did_not_answer_after_a_migration_is_asked_again(monkeypatch):
-    new = ReceivedTable(("public", "new"), "its version", is_original=False)
-    servers = Mock(node_id=US, ask=Mock(side_effect=[{}, {EU: {new.name}}]))
-    monkeypatch.setattr(subscribers, "RETRY_SECONDS", -1)
-    monkeypatch.setattr(subscribers, "confirmed", Mock(read=lambda *_: {}))
-    monkeypatch.setattr(subscribers, "read_note", lambda _: Note())
-    monkeypatch.setattr(subscribers, "count_other_regions", lambda _: 1)
-    monkeypatch.setattr(subscribers, "received_tables", lambda _: [new])
-    for _ in range(3):
-        subscribers.Subscribers(servers).update_if_changed(1, {EU})
-    assert servers.ask.call_count == 2
+def test_an_entry_that_its_owner_commits_while_the_peers_are_asked_is_not_taken_for_lost(owners, monkeypatch):
+    entry, owners_last = Row(1, EU, ""), [START]
 
+    def ask_peers(except_of):
+        owners_last.append(entry)
+        return {US: 1}
 
-def test_nothing_is_stored_below_a_sequencer_at_the_root_because_it_would_use_up_a_number(zookeeper):
-    servers = Mock(sequencer=Mock(zookeeper=zookeeper, path="/"), deadline=time.monotonic() + 60)
-    assert not confirmed.update(servers, "tables", lambda _: {US: {}})
-    assert not zookeeper.create_async.called
-    assert not zookeeper.set_async.called
-
-
-def test_of_two_regions_that_claim_at_once_the_later_one_sees_the_claim_of_the_first(zookeeper):
-    first = json.dumps({"sequences": {EU: 1}}).encode()
-    zookeeper.get_async.side_effect = [reply(zk.NoNodeError()), reply((first, SimpleNamespace(version=0)))]
-    zookeeper.create_async.return_value = reply(zk.NodeExistsError())
-    servers = Mock(sequencer=Mock(zookeeper=zookeeper, path="/order"), deadline=time.monotonic() + 60)
-    assert confirmed.update(servers, "sequences", lambda stored: stored | {US: 2})
-    path, data, version = zookeeper.set_async.call_args.args
-    assert (path, json.loads(data), version) == ("/order.confirmed", {"sequences": {EU: 1, US: 2}}, 0)
+    owners._primaries.last_entries = ask_peers
+    monkeypatch.setattr("pghc.core.guards.owners.last_entry", lambda _: owners_last[-1])
+    with owners.primary(entry) as there:
+        owners.refuse_if_lost(entry, there)
+        owners_last.append(START)
+        with pytest.raises(SetupError, match="has lost its transaction 1"):
+            owners.refuse_if_lost(entry, there)

@@ -30,6 +30,7 @@ def living_session():
 def open_session(monkeypatch):
     monkeypatch.setattr("pghc.core.guards.batch.WriterSession", opener := Mock(return_value=living_session()))
     monkeypatch.setattr(BatchGuard, "check", Mock())
+    monkeypatch.setattr("pghc.core.guards.batch.server_of", lambda _: "server")
     monkeypatch.setattr("pghc.core.guards.observer.Observer.ask", Mock())
     monkeypatch.setattr("pghc.core.guards.second_copy.Receipt.confirm", Mock())
     monkeypatch.setattr("pghc.core.guards.line.OVERDUE_SECONDS", 60)  # a stall of the machine must not end a turn

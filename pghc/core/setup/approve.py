@@ -1,0 +1,131 @@
+"""Looks at all primaries at once, and leaves on each the record that its writers compare every transaction with."""
+
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+
+import psycopg
+from psycopg.pq import TransactionStatus
+
+from ..connections import query
+from ..errors import NotCommitted, SetupError
+from ..support.opening import Connection
+from ..support.record import Tools, statement_to_begin_at
+from ..support.schema import chain_trigger
+from ..support.sockets import cut_off
+from ..support.statements import FLUSH_AT_COMMIT
+from ..verifier import verify
+from .catalog import CHAIN, PrimaryCatalog
+from .check import check_arguments, check_setup, read_catalog
+from .records import Refusal, new_records
+from .report import UNCHANGED, Problem, Report, ReportAfterApproval, first_line, listed
+from .streams import report_missing_entries
+
+KEEP_TRIGGER = "keep_entries"
+
+#: An entry may wait in its trigger for another one, which would queue behind our lock. So each try is short.
+LOCK_MILLISECONDS = 100
+
+
+def approve_setup(primaries: Mapping[str, Connection], *, local: Collection[str] = (), timeout: float = 15.0) -> Report:
+    """Record on each primary what its writers may rely on. Returns the report of `check_setup` for ``local``.
+
+    Call it once the primaries replicate, and again after a promotion, a repair, or any other change to a table, a
+    sequence, a publication, a subscription or a replica. Writers may run. ``primaries`` has an idle connection for each
+    node_id, of a role that owns ``chain``. To find the replicas, that role needs ``pg_read_all_stats``.
+
+    The record leaves out each table that some region would not get whole, and each sequence that overlaps another.
+    Raises `SetupError` if the chain does not reach every region, or a primary lacks an entry after ``timeout`` seconds.
+    After `NotCommitted`, call it again.
+    """
+    check_arguments("approve_setup()", primaries, local, timeout)
+    record_setup(primaries, local, timeout=timeout)
+    report = check_setup(primaries, local=local, timeout=timeout)
+    return ReportAfterApproval(report.nodes, report.problems)
+
+
+def record_setup(
+    primaries: Mapping[str, Connection],
+    local: Collection[str] = (),
+    *,
+    timeout: float,
+    catch_up: float | None = None,
+    tools: Tools = Tools(),  # noqa: B008 (it is immutable)
+) -> None:
+    """`approve_setup` without the report. ``catch_up``: a shorter limit for the wait for the newest entry."""
+    catalogs = _read_catalogs(primaries, local, timeout)
+    try:
+        records = new_records(catalogs, tools)
+        for problem in report_missing_entries(catalogs, catch_up):  # its writers would fill that number
+            raise SetupError(f"{problem.node}: {problem.what} {UNCHANGED}.")
+        begins = _beginning(catalogs)
+        with ExitStack() as stack:
+            for db in primaries.values():
+                stack.enter_context(cut_off(db, timeout + 1))
+            if (verdict := verify(*primaries.values(), last=1)).valid is False:
+                raise SetupError(
+                    f"The chain is invalid: {verdict.reason}. {UNCHANGED}. Make the primaries equal first."
+                )
+            for primary in catalogs:
+                _keep_entries(primary)
+            with committing_on_all(primaries):
+                for primary, record in records.items():
+                    query(primary.db, record.as_statement(), prepare=False)
+                    if primary.approval.begins is None:
+                        query(primary.db, statement_to_begin_at(begins), prepare=False)
+    except psycopg.OperationalError as error:
+        failed = listed(node_id for node_id, db in primaries.items() if db.closed) or listed(primaries)
+        what = f"{failed}: the connection ended or timed out ({first_line(error)})"
+        raise NotCommitted(f"{what}. Some primaries may have their new record. Retry with new connections.") from error
+
+
+@contextmanager
+def committing_on_all(primaries: Mapping[str, Connection]) -> Iterator[None]:
+    """Surrounds statements that only the owner of ``chain`` may run. They commit once all primaries have run them."""
+    with ExitStack() as stack:
+        for node_id, db in primaries.items():
+            if db.info.transaction_status != TransactionStatus.IDLE:
+                raise SetupError(f"The connection to {node_id} is in a transaction. {UNCHANGED}. Give an idle one.")
+            stack.enter_context(db.transaction())
+            query(db, FLUSH_AT_COMMIT)
+            owns = "select pg_has_role(relowner, 'usage') from pg_class where oid = 'public.chain'::regclass"
+            if query(db, owns).fetchone() != (True,):
+                what = f"{node_id}: this role does not own the table chain"
+                raise SetupError(f"{what}. {UNCHANGED}. Connect as its owner, or as a superuser.")
+        yield
+
+
+def _read_catalogs(primaries: Mapping[str, Connection], local: Collection[str], timeout: float) -> list[PrimaryCatalog]:
+    catalogs: list[PrimaryCatalog] = []
+    for node_id, db in primaries.items():
+        found = read_catalog(node_id, db, local, timeout, catalogs)
+        if isinstance(found, Problem):
+            kind = NotCommitted if found.kind == "unchecked" else SetupError
+            raise kind(f"{node_id}: {found.what} {UNCHANGED}.")
+        if CHAIN not in found.tables or not found.tables[CHAIN].readable:
+            raise Refusal(found, "it has no table chain that this role can read", "Call install(), as that role")
+        catalogs.append(found)
+    return catalogs
+
+
+def _beginning(primaries: Sequence[PrimaryCatalog]) -> int:
+    """The recorded beginning of the chain. Before the first approval, a trim shows only in the primaries' rows."""
+    if recorded := [primary.approval.begins for primary in primaries if primary.approval.begins]:
+        return max(recorded)
+    oldest = "select coalesce(min(zk_id), 1) as oldest from public.chain"
+    return int(min(primary.ask(oldest)[0]["oldest"] for primary in primaries))
+
+
+def _keep_entries(primary: PrimaryCatalog) -> None:
+    """Add the trigger that refuses a plain DELETE, if the table ``chain`` is older than that."""
+    if any(trigger.name == KEEP_TRIGGER for trigger in primary.triggers[CHAIN]):
+        return
+    _, *statements = chain_trigger(KEEP_TRIGGER, "chain_keep")
+    while True:  # until the caller's timeout shuts the connection
+        try:
+            with committing_on_all({primary.node: primary.db}):
+                query(primary.db, "; ".join([f"set local lock_timeout = {LOCK_MILLISECONDS}", *statements]))
+        except psycopg.errors.LockNotAvailable:
+            time.sleep(LOCK_MILLISECONDS / 1000)
+        else:
+            return

@@ -1,0 +1,146 @@
+"""What `approve_setup` records on a primary, and the SQL that reads the same facts again.
+
+The record is a comment on a column of ``chain``, because no publication sends a comment. A replica or a dump inherits
+it, but is another server.
+"""
+
+# ruff: noqa: S608 (the queries are joined from constants)
+
+import json
+from math import gcd
+from typing import NamedTuple, Self
+
+from psycopg import sql
+
+_MARK = "pghc approval "
+_BEGINS = "pghc chain begins at "
+
+
+def _comment_on(column: str) -> str:
+    return f"""(select col_description(attrelid, attnum) from pg_attribute
+                where attrelid = to_regclass('public.chain') and attname = '{column}')"""
+
+
+#: The text for `Record.parse`.
+RECORD = _comment_on("hash")
+
+#: The entry before which the chain may have been trimmed, or null. A trim changes it, so it has a comment of its own.
+BEGINNING = f"substring({_comment_on('zk_id')} from '^{_BEGINS}([0-9]+)$')::bigint"
+
+#: Tells a primary from its copies. A promotion begins a new timeline, and a crash does not.
+SERVER = """concat_ws(' ', (select system_identifier from pg_control_system()),
+    left(pg_walfile_name(pg_current_wal_lsn()), 8), (select oid from pg_database where datname = current_database()))"""
+
+SLOT, PUBLICATION, SUBSCRIPTIONS = "the slot ", "the publication ", "a subscription"
+USABLE = "usable"
+
+#: The version of each publication and slot, and of the subscriptions to the chain, as JSON by the words for them.
+#: A reader that has confirmed more than this primary has written knows it from before a restore.
+VERSIONS = f"""(select json_object_agg(part, version)::text from (
+    select '{PUBLICATION}' || pubname, concat_ws(' ', oid, xmin,
+        (select sum(oid::bigint) from pg_publication_rel where prpubid = p.oid),
+        (select sum(oid::bigint) from pg_publication_namespace where pnpubid = p.oid))
+    from pg_publication p
+    union all
+    select '{SLOT}' || slot_name, case when wal_status = 'lost' then 'lost'
+        when confirmed_flush_lsn > pg_current_wal_insert_lsn() then 'ahead' else '{USABLE}' end
+    from pg_replication_slots where not temporary and coalesce(database, current_database()) = current_database()
+    union all
+    select '{SUBSCRIPTIONS}', string_agg(concat_ws(' ', s.oid, subslotname, subpublications, lower(suborigin),
+        (select sum(xmin::text::bigint) from pg_subscription_rel where srsubid = s.oid)), ', ' order by s.oid)
+    from pg_subscription s join pg_subscription_rel on srsubid = s.oid and srrelid = to_regclass('public.chain')
+    ) parts (part, version))"""
+
+#: A digest of what the other regions need to know of the table ``c`` to apply its rows.
+TABLE_VERSION = """left(encode(sha256(textsend(concat(
+    (select nspname from pg_namespace where oid = c.relnamespace), c.relname, c.relpersistence, c.relreplident,
+    array(select relid::oid from pg_partition_ancestors(c.oid)),
+    array(select (attname, atttypid, atttypmod, attgenerated) from pg_attribute
+          where attrelid = c.oid and attnum > 0 and not attisdropped order by attnum)))), 'hex'), 12)"""
+
+#: The definition of a row of pg_sequence, which any role may read.
+SEQUENCE_VERSION = "concat_ws(' ', seqmin, seqmax, seqstart, seqincrement, seqcycle)"
+
+
+class Values(NamedTuple):
+    """The numbers from ``low`` to ``high`` that leave this ``remainder`` when they are divided by ``step``."""
+
+    low: int
+    high: int
+    step: int
+    remainder: int
+
+    def include(self, number: int) -> bool:
+        return self.low <= number <= self.high and number % self.step == self.remainder
+
+    def overlap(self, other: Values) -> bool:
+        """1, 4, 7, ... never meets 2, 5, 8, ..., but it meets 2, 4, 6, ..."""
+        if max(self.low, other.low) > min(self.high, other.high):
+            return False
+        return (self.remainder - other.remainder) % gcd(self.step, other.step) == 0
+
+
+class Tools(NamedTuple):
+    """The calls that a remedy names. The lab has its own."""
+
+    approve: str = "approve_setup() with all primaries"
+    migrate: str = "change_schema()"
+
+
+class Record(NamedTuple):
+    """What the writers of one primary may rely on. A table's or sequence's key is its oid, as text."""
+
+    node_id: str
+    server: str
+    peers: dict[str, str]  # the server of each other primary
+    publications: list[str]  # that they read
+    versions: dict[str, str | None]  # the part of `VERSIONS` that replication between the primaries needs
+    copies: dict[str, list[str]]  # the slots that count as a second copy, each with the names of its reader
+    tables: dict[str, str]  # the version of each table that reaches every region whole
+    sequences: dict[str, str]  # the version of each sequence with values of its own
+    values: dict[str, Values]  # those values
+    tools: Tools
+
+    @classmethod
+    def parse(cls, comment: str | None) -> Self | None:
+        if not (comment and comment.startswith(_MARK)):
+            return None
+        record = cls(**json.loads(comment.removeprefix(_MARK)))
+        values = {oid: Values(*fields) for oid, fields in record.values.items()}
+        return record._replace(values=values, tools=Tools(*record.tools))
+
+    def as_statement(self) -> str:
+        comment = _MARK + json.dumps(self._asdict(), separators=(",", ":"))
+        return sql.as_string(t"comment on column public.chain.hash is {comment}")
+
+    def what_has_changed(self, versions: str) -> str:
+        """The first thing that is no longer as it was approved, or an empty string. ``versions``: see `VERSIONS`."""
+        present = json.loads(versions)
+        for part, version in self.versions.items():
+            if present.get(part) != version:
+                return f"{part} has changed since the set-up was approved"
+        new_slots = [part for part in present if part.startswith(SLOT)]
+        if new_slots and not self.copies:  # its writers would not wait for that replica
+            return f"{new_slots[0]} is new, and the set-up was approved without a second server"
+        return ""
+
+    def allows_draw(self, oid: str, version: str, number: int | None) -> bool:
+        """Whether the sequence is as it was approved. ``number`` is one of its values, if the role may see them."""
+        return self.sequences.get(oid) == version and (number is None or self.values[oid].include(number))
+
+
+#: It allows nothing.
+NO_RECORD = Record("", "", {}, [], {SUBSCRIPTIONS: "unknown"}, {}, {}, {}, {}, Tools())
+
+
+def why_not_approved(record: Record | None, server: str, versions: str) -> str:
+    """Why the record does not hold for a primary with this `SERVER` and these `VERSIONS`. Empty if it does."""
+    if record is None:
+        return "the set-up has not been approved"
+    if record.server != server:
+        return "this server was promoted or copied after the set-up was approved, and may lack transactions"
+    return record.what_has_changed(versions)
+
+
+def statement_to_begin_at(number: int) -> str:
+    return f"comment on column public.chain.zk_id is '{_BEGINS}{number:d}'"

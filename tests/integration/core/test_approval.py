@@ -1,0 +1,271 @@
+"""A writer relies on the record of `approve_setup`, and refuses once that is missing or no longer true."""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import psycopg
+import pytest
+
+from pghc.core import (
+    BatchWriter,
+    MaybeCommitted,
+    Sequencer,
+    SetupError,
+    Writer,
+    approve_setup,
+    change_schema,
+    check_setup,
+)
+from pghc.core.support.record import RECORD
+from tests.helpers.ordered import end
+from tests.helpers.own_servers import AP, EU, US, everywhere
+from tests.helpers.waiting import until
+
+TOUCH = "update account set balance = balance"
+
+
+@pytest.fixture
+def operator(operator, closed_afterwards):
+    yield operator
+    everywhere(operator, "select")  # each test leaves a set-up that works
+
+
+@pytest.fixture
+def sequencer(operator):
+    return Sequencer(operator.zookeeper, "/shop/order")
+
+
+@pytest.fixture
+def app(operator, servers, stack):
+    """The ``connect`` of a role with the rights that the manual names."""
+    for db in operator.primaries.values():
+        db.execute(t"create role app login password {servers.login['PGPASSWORD']:l}")
+        db.execute("grant select, insert on chain to app; grant all on account to app")
+        stack.callback(db.execute, "drop owned by app; drop role app")
+    return partial(operator.connect, user="app", dbname="postgres")
+
+
+def link(operator, source, target):
+    return f"from_{operator.primaries[source].info.port}_to_{operator.primaries[target].info.port}"
+
+
+def records(operator):
+    return [db.execute(f"select {RECORD}").fetchone() for db in operator.primaries.values()]
+
+
+def kinds(report):
+    return {(each.node, each.kind) for each in report.problems}
+
+
+def run(writer, statement):
+    with writer.transaction() as db:
+        db.execute(statement)
+
+
+CHANGES = {
+    "no record": ("comment on column chain.hash is null", "has not been approved"),
+    "a publication that is made again": (
+        "drop publication everything; create publication everything for all tables",
+        "the publication everything has changed",
+    ),
+    "a publication that was narrower for a while": (
+        """alter publication everything set (publish = 'update');
+           alter publication everything set (publish = 'insert, update, delete, truncate')""",
+        "the publication everything has changed",
+    ),
+}
+
+
+@pytest.mark.parametrize("kind", [Writer, BatchWriter])
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_writer_takes_no_number_until_a_change_is_approved(operator, sequencer, change, kind):
+    statement, words = CHANGES[change]
+    run(writer := kind(sequencer, US, operator.connect), TOUCH)
+    operator.primaries[US].execute(statement)
+    taken = sequencer.last(sync=True)
+    with pytest.raises(SetupError, match=f"us-east: .*{words}.* Nothing was committed. Call approve_setup"):
+        run(writer, TOUCH)
+    assert sequencer.last(sync=True) == taken
+    assert kinds(check_setup(operator.primaries)) == {(US, "approval")}
+    assert str(approve_setup(operator.primaries)).startswith("The set-up is approved. Found no problem")
+    run(writer, TOUCH)
+
+
+def test_everyday_work_needs_no_approval(operator, stack):
+    us, name = operator.primaries[US], link(operator, EU, US)
+    for statement in (
+        "create index by_balance on account (balance); drop index by_balance",
+        "grant select on account to public; revoke select on account from public",
+        "vacuum full account, chain",
+        "vacuum freeze pg_publication, pg_subscription_rel",
+        f"alter subscription {name} disable",
+        f"alter subscription {name} enable",
+        f"alter subscription {name} set (origin = 'NONE')",
+        "create publication feed for table account",
+        "select pg_create_logical_replication_slot('feed', 'pgoutput')",
+    ):
+        us.execute(statement)
+    stack.callback(us.execute, "drop publication feed; select pg_drop_replication_slot('feed')")
+    assert check_setup(operator.primaries)
+    for node_id in (US, EU):
+        operator.run(node_id, TOUCH)
+
+
+def test_an_approval_under_load_disturbs_no_writer(operator, sequencer):
+    def work(writer):
+        while not finished.is_set():
+            run(writer, TOUCH)
+
+    finished, before = threading.Event(), records(operator)
+    operator.primaries[EU].execute("drop function chain_keep cascade")
+    writers = [Writer(sequencer, US, operator.connect), BatchWriter(sequencer, EU, operator.connect)]
+    with ThreadPoolExecutor() as pool:
+        working = [pool.submit(work, writer) for writer in writers]
+        try:
+            for _ in range(2):
+                assert approve_setup(operator.primaries)
+        finally:
+            finished.set()
+    for each in working:
+        each.result()
+    assert records(operator) == before
+
+
+@pytest.mark.parametrize("statement", ["delete from chain", "truncate chain"])
+def test_a_plain_delete_on_the_chain_is_refused(operator, statement):
+    with pytest.raises(psycopg.errors.RaiseException, match=r"only trim_chain\(\)"):
+        operator.primaries[EU].execute(statement)
+    with pytest.raises(psycopg.errors.RaiseException):
+        operator.run(US, statement)
+
+
+@pytest.mark.parametrize(
+    ("change", "undo"),
+    [
+        ("alter table account add notes text", "alter table account drop notes"),
+        ("alter table account alter balance type bigint", "alter table account alter balance type int"),
+    ],
+)
+def test_a_table_that_is_altered_on_one_primary_is_refused_there_and_not_approved(operator, change, undo):
+    operator.primaries[US].execute(change)
+    with pytest.raises(SetupError, match="account, which has changed since"):
+        operator.run(US, TOUCH)
+    assert not approve_setup(operator.primaries)
+    for node_id in (US, EU):
+        with pytest.raises(SetupError, match="account, which was not in all regions"):
+            operator.run(node_id, TOUCH)
+    operator.primaries[US].execute(undo)
+    assert "does not cover public.account" in str(check_setup(operator.primaries))
+    assert approve_setup(operator.primaries)
+
+
+def test_a_region_that_has_recreated_a_table_refuses_and_both_calls_report_it(operator):
+    change_schema(operator.primaries, "create table tag (name text primary key)")
+    operator.primaries[AP].execute("drop table tag; create table tag (name text primary key)")
+    with pytest.raises(SetupError, match="ap-south: a subscription has changed"):
+        operator.run(AP, "select")
+    for call in check_setup, approve_setup:
+        assert (AP, "unreplicated") in kinds(call(operator.primaries))
+    with pytest.raises(SetupError, match="tag, which was not in all regions"):
+        operator.run(US, "insert into tag values ('lost')")
+    assert change_schema(operator.primaries, "drop table tag")
+
+
+def test_a_region_that_reads_a_missing_publication_refuses_and_both_calls_report_it(operator):
+    switch = f"alter subscription {link(operator, US, EU)} set publication {{}} with (refresh = false)"
+    until("all have every entry", lambda: len({end(db) for db in operator.primaries.values()}) == 1)
+    operator.primaries[EU].execute(switch.format("shop"))
+    with pytest.raises(SetupError, match="eu-west: a subscription has changed"):
+        operator.run(EU, "select")
+    assert "The publication shop is missing" in str(check_setup(operator.primaries, timeout=2))
+    with pytest.raises(SetupError, match="us-east: it lacks the publication shop, which eu-west reads"):
+        approve_setup(operator.primaries)
+    operator.primaries[EU].execute(switch.format("everything"))
+
+
+def test_a_primary_refuses_while_a_region_has_no_slot_on_it(operator):
+    us, eu, name = operator.primaries[US], operator.primaries[EU], link(operator, US, EU)
+    until("all have every entry", lambda: len({end(db) for db in operator.primaries.values()}) == 1)
+    eu.execute(f"alter subscription {name} disable")
+    active = "select from pg_replication_slots where slot_name = %s and active"
+    until("the slot is free", lambda: not us.execute(active, [name]).rowcount)
+    us.execute("select pg_drop_replication_slot(%s)", [name])
+    with pytest.raises(SetupError, match=f"the slot {name} has changed"):
+        operator.run(US, TOUCH)
+    with pytest.raises(SetupError, match="no slot for a subscription of eu-west"):
+        approve_setup(operator.primaries)
+    us.execute("select pg_create_logical_replication_slot(%s, 'pgoutput')", [name])
+    eu.execute(f"alter subscription {name} enable")
+
+
+@pytest.mark.parametrize("isolation", ["read committed", "serializable"])
+@pytest.mark.parametrize("kind", [Writer, BatchWriter])
+def test_a_row_is_not_acknowledged_if_its_table_was_unpublished_for_a_part_of_the_block(
+    operator, sequencer, kind, isolation
+):
+    def write_while_unpublished():
+        with kind(sequencer, US, connect).transaction() as db:
+            us.execute("alter publication everything set (publish = 'insert')")
+            db.execute(TOUCH)
+            us.execute("alter publication everything set (publish = 'insert, update, delete, truncate')")
+            approve_setup(operator.primaries)
+
+    us = operator.primaries[US]
+    connect = partial(operator.connect, options="-c default_transaction_isolation=" + isolation.replace(" ", "\\ "))
+    everywhere(operator, "select")
+    # A snapshot from before the change shows it only after the commit
+    with pytest.raises(SetupError if isolation == "read committed" else MaybeCommitted, match="everything has changed"):
+        write_while_unpublished()
+
+
+def test_no_entry_is_written_that_its_publication_would_not_send(operator, sequencer):
+    us = operator.primaries[US]
+    everywhere(operator, "select")
+    with pytest.raises(SetupError), Writer(sequencer, US, operator.connect).transaction():
+        us.execute("alter publication everything set (publish = 'update')")
+    with pytest.raises(SetupError, match="us-east: the publication everything has changed"):  # nor by another region
+        operator.run(EU, "select")
+    with pytest.raises(SetupError, match="the table chain does not reach every region"):
+        approve_setup(operator.primaries)
+    us.execute("alter publication everything set (publish = 'insert, update, delete, truncate')")
+    assert approve_setup(operator.primaries)
+
+
+def test_an_ordinary_role_fills_an_identity_column_and_both_calls_report_a_sequence_that_it_cannot_see(
+    operator, sequencer, app
+):
+    report = change_schema(
+        operator.primaries,
+        "create table bill (id int generated always as identity primary key); grant insert on bill to app",
+    )
+    for node, _, _, repair in report.problems:
+        operator.primaries[node].execute("; ".join(repair))
+    assert "does not cover public.bill_id_seq" in str(check_setup(operator.primaries))
+    assert approve_setup(operator.primaries)
+    for node_id in (US, EU, AP):
+        run(Writer(sequencer, node_id, app), "insert into bill default values")
+    assert everywhere(operator, "select count(*) from bill") == [(3,)]
+    operator.primaries[EU].execute("select setval('bill_id_seq', 100)")
+    for call in check_setup, approve_setup:
+        assert (EU, "sequence") in kinds(call(operator.primaries))
+    with pytest.raises(SetupError, match="could draw, too"):
+        run(Writer(sequencer, US, app), "insert into bill default values")
+    assert change_schema(operator.primaries, "drop table bill")
+
+
+def test_an_approval_that_is_refused_changes_no_record(operator, app, stack):
+    before, primaries = records(operator), operator.primaries
+    primaries[AP].execute("alter table account add notes text")
+    stack.callback(primaries[AP].execute, "alter table account drop notes")
+    busy = stack.enter_context(operator.connect(AP))
+    busy.execute("begin")
+    for given, words in [
+        ({US: primaries[US]}, "show 3 primaries, but 1 were given"),
+        (primaries | {AP: stack.enter_context(operator.connect(US))}, "leads to the database of us-east"),
+        (primaries | {AP: stack.enter_context(app(AP))}, "ap-south: this role does not own the table chain"),
+        (primaries | {AP: busy}, "ap-south is in a transaction"),
+    ]:
+        with pytest.raises(SetupError, match=words):
+            approve_setup(given)
+    assert records(operator) == before
