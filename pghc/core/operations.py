@@ -171,7 +171,7 @@ def _refuse_unless_valid(primaries: Primaries) -> None:
     if verdict.valid is None:
         raise NotCommitted(f"The chain could not be verified: {verdict.reason}. {UNCHANGED}. Retry later.")
     if not verdict.valid:
-        advice = "Find out what has changed that entry, and repair it first"
+        advice = "Repair that entry first. If version 0.8.0 has trimmed it away, call approve_setup()"
         raise SetupError(f"The chain is invalid: {verdict.reason}. {UNCHANGED}. {advice}.")
 
 

@@ -16,21 +16,24 @@ from ..support.opening import Connection
 
 CURSOR = "pghc_guard"
 _FAILURE = "a block must not commit by itself"
-_FORBID = f"set transaction read write; declare {CURSOR} cursor with hold for select current_setting('{_FAILURE}')"
+#: The server reports this setting to its client. So the end of the transaction shows, even if another one has begun.
+_DEFAULT = "default_transaction_read_only"
+_FORBID = f"""set transaction read write; set local {_DEFAULT} = off;
+              declare {CURSOR} cursor with hold for select current_setting('{_FAILURE}')"""
 
 
 @contextmanager
 def guarded_transaction(db: Connection) -> Iterator[None]:
     """A transaction that can commit only at the end of the ``with``. Only after an error can ``db`` write again."""
     try:
-        query(db, "set default_transaction_read_only = on", prepare=False)  # a ROLLBACK would undo a later SET
+        query(db, f"set {_DEFAULT} = on", prepare=False)  # a ROLLBACK would undo a later SET
         with db.transaction():
             query(db, _FORBID, prepare=False)
             yield
             allow_commit(db)
     except BaseException:
         with suppress(psycopg.Error):
-            query(db, "set default_transaction_read_only = off", prepare=False)
+            query(db, f"set {_DEFAULT} = off", prepare=False)
         raise
 
 
@@ -48,14 +51,23 @@ def still_open(db: Connection, node_id: str) -> Iterator[None]:
     try:
         yield
     except psycopg.Error as error:
-        was_stopped = _FAILURE in str(error) or isinstance(error, psycopg.errors.ReadOnlySqlTransaction)
+        was_stopped = _FAILURE in str(error)
         raise
     finally:
-        if db.info.transaction_status == TransactionStatus.IDLE:
+        if _has_ended(db):
             if was_stopped:
                 raise SetupError(f"{what}. Nothing was committed. Remove that statement.")
-            # It may have closed the cursor, or begun a transaction as READ WRITE
+            # It may have closed the cursor, or begun a transaction that can write
             raise MaybeCommitted(f"{what}. A part of it may have committed out of order. Remove that statement.")
     if db.info.transaction_status != TransactionStatus.INTRANS:
         what = f"{node_id}: the block continued after a failed statement or a closed connection"
         raise NotCommitted(f"{what}. Nothing was committed. Let the error end the block.")
+
+
+def _has_ended(db: Connection) -> bool:
+    status = db.info.transaction_status
+    if db.closed or db.info.parameter_status(_DEFAULT) != "on":
+        return status == TransactionStatus.IDLE
+    if status == TransactionStatus.INTRANS:  # the block may only have changed that setting
+        return not query(db, "select from pg_cursor() where name = %s", CURSOR).rowcount
+    return True

@@ -266,6 +266,7 @@ class TransactionGuard:
 
     def note_no_owner(self, number: int) -> None:
         """Record that ZooKeeper lacks this number. Raise if the time is up."""
+        self._owners.refuse_if_forgotten(number)
         cause = f"{self._sequencer.path} lacks this number: it was deleted, or another node there has used it up"
         self._waits_for_entry(number, cause)
         self._stalls.found_cause(self._outcome, cause)

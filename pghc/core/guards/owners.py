@@ -65,6 +65,13 @@ def _suspect_replication(number: int, owner: str, owners_last: int) -> Suspicion
     return None
 
 
+def _refuse_if_lacking(node_id: str, db: Connection, number: int, peers_ends: dict[str, int]) -> None:
+    having = [peer for peer, end in peers_ends.items() if end >= number]
+    if having and last_entry(db).zk_id < number:
+        what = f"{node_id} has lost transaction {number}, which {min(having)} has, as after a restore"
+        raise SetupError(f"{what}. Nothing was committed. Stop all writers, and recover as from a lost disk.")
+
+
 class _LiveOwners(NamedTuple):
     """The numbers that live sessions of one primary own. Any other number to ``up_to`` has no session there."""
 
@@ -145,12 +152,18 @@ class Owners:
             return
         if there not in self._peers_ends:
             self._peers_ends[there] = self._primaries.last_entries(except_of=entry.node_id)
-        having = [peer for peer, end in self._peers_ends[there].items() if end >= entry.zk_id]
-        if having and last_entry(there).zk_id < entry.zk_id:
-            raise SetupError(
-                f"{entry.node_id} has lost its transaction {entry.zk_id}, which {min(having)} has, as after a restore. "
-                "Nothing was committed. Stop all writers, and recover as from a lost disk."
-            )
+        _refuse_if_lacking(entry.node_id, there, entry.zk_id, self._peers_ends[there])
+
+    def refuse_if_forgotten(self, number: int) -> None:
+        """Raise `SetupError` if another primary has an entry that the own one lacks, although ZooKeeper has deleted it.
+
+        A number is forgotten only once all primaries have its entry.
+        """
+        if self._sequencer.last(self._deadline - time.monotonic(), sync=True) < number:
+            return
+        if self._sequencer.owner(number, self._deadline - time.monotonic()) is None:  # also after the sync
+            own = self._primaries.node_id
+            _refuse_if_lacking(own, self._primaries.db, number, self._primaries.last_entries(except_of=own))
 
     def _read_live_owners(self, there: Connection) -> _LiveOwners:
         taken = self._sequencer.last(self._deadline - time.monotonic())  # first: a writer locks before it asks

@@ -17,11 +17,9 @@ from ..support.statements import FLUSH_AT_COMMIT
 from ..verifier import verify
 from .catalog import CHAIN, PrimaryCatalog
 from .check import check_arguments, check_setup, read_catalog
-from .records import Refusal, new_records
+from .records import KEEP_TRIGGER, Refusal, keeps_entries, new_records
 from .report import UNCHANGED, Problem, Report, ReportAfterApproval, first_line, listed
-from .streams import report_missing_entries
-
-KEEP_TRIGGER = "keep_entries"
+from .streams import report_lost_entries, report_missing_entries
 
 #: An entry may wait in its trigger for another one, which would queue behind our lock. So each try is short.
 LOCK_MILLISECONDS = 100
@@ -55,9 +53,9 @@ def record_setup(
     """`approve_setup` without the report. ``catch_up``: a shorter limit for the wait for the newest entry."""
     catalogs = _read_catalogs(primaries, local, timeout)
     try:
+        _refuse(report_lost_entries(catalogs))
         records = new_records(catalogs, tools)
-        for problem in report_missing_entries(catalogs, catch_up):  # its writers would fill that number
-            raise SetupError(f"{problem.node}: {problem.what} {UNCHANGED}.")
+        _refuse(report_missing_entries(catalogs, catch_up))  # its writers would fill that number
         begins = _beginning(catalogs)
         with ExitStack() as stack:
             for db in primaries.values():
@@ -95,6 +93,11 @@ def committing_on_all(primaries: Mapping[str, Connection]) -> Iterator[None]:
         yield
 
 
+def _refuse(problems: Iterator[Problem]) -> None:
+    for problem in problems:
+        raise SetupError(f"{problem.node}: {problem.what} {UNCHANGED}.")
+
+
 def _read_catalogs(primaries: Mapping[str, Connection], local: Collection[str], timeout: float) -> list[PrimaryCatalog]:
     catalogs: list[PrimaryCatalog] = []
     for node_id, db in primaries.items():
@@ -103,7 +106,9 @@ def _read_catalogs(primaries: Mapping[str, Connection], local: Collection[str], 
             kind = NotCommitted if found.kind == "unchecked" else SetupError
             raise kind(f"{node_id}: {found.what} {UNCHANGED}.")
         if CHAIN not in found.tables or not found.tables[CHAIN].readable:
-            raise Refusal(found, "it has no table chain that this role can read", "Call install(), as that role")
+            raise Refusal(
+                found, "it has no table chain that this role can read", "Call install(), and connect as its owner"
+            )
         catalogs.append(found)
     return catalogs
 
@@ -118,7 +123,7 @@ def _beginning(primaries: Sequence[PrimaryCatalog]) -> int:
 
 def _keep_entries(primary: PrimaryCatalog) -> None:
     """Add the trigger that refuses a plain DELETE, if the table ``chain`` is older than that."""
-    if any(trigger.name == KEEP_TRIGGER for trigger in primary.triggers[CHAIN]):
+    if keeps_entries(primary):
         return
     _, *statements = chain_trigger(KEEP_TRIGGER, "chain_keep")
     while True:  # until the caller's timeout shuts the connection
@@ -127,5 +132,8 @@ def _keep_entries(primary: PrimaryCatalog) -> None:
                 query(primary.db, "; ".join([f"set local lock_timeout = {LOCK_MILLISECONDS}", *statements]))
         except psycopg.errors.LockNotAvailable:
             time.sleep(LOCK_MILLISECONDS / 1000)
+        except psycopg.errors.InsufficientPrivilege as error:
+            remedy = "Grant this role CREATE on the schema public, or connect as a superuser"
+            raise Refusal(primary, f"the table chain needs a new trigger ({first_line(error)})", remedy) from error
         else:
             return

@@ -438,6 +438,6 @@ def _approve(primaries: Mapping[str, Connection], local: Collection[str]) -> Ite
     """Approve the new set-up. Yields a problem if that fails, because an error would say that nothing has changed."""
     try:
         record_setup(primaries, local, timeout=CATCH_UP_SECONDS)
-    except OrderError as error:
-        why = str(error).replace(f" {UNCHANGED}.", "")
+    except (OrderError, psycopg.Error) as error:
+        why = first_line(error).replace(f" {UNCHANGED}.", "")
         yield Problem(next(iter(primaries)), "approval", f"The change is committed, but not approved. {why}")

@@ -70,6 +70,21 @@ def check_differences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
         yield from _compare_expression_indexes(having, table)
 
 
+def accepted_rows(primary: PrimaryCatalog, table: str) -> Hashable:
+    """The definitions that decide which replicated rows a table accepts: columns, constraints and types."""
+    columns = primary.columns[table]
+    types = primary.types_within(column.bare_type for column in columns)
+    return (
+        frozenset((column.name, column.type, column.not_null, column.generated) for column in columns),
+        frozenset((name, frozenset(each.labels), each.definition) for name, each in types.items()),
+        frozenset(
+            definition
+            for owner in (table, *primary.relations[table].ancestors, *types)
+            for definition in _own_constraints(primary, owner)
+        ),
+    )
+
+
 def _compare[Row](
     found: Mapping[PrimaryCatalog, Mapping[str, Row]], essence: Callable[[Row], Hashable] = lambda _: None
 ) -> Iterator[Mismatch[Row]]:

@@ -1,7 +1,7 @@
 """Works out each primary's record from the catalogs of all, and reports a stored record that is out of date."""
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 
 from ..errors import SetupError
 from ..support.record import (
@@ -15,12 +15,15 @@ from ..support.record import (
     why_not_approved,
 )
 from .catalog import CHAIN, PrimaryCatalog
+from .differences import accepted_rows
 from .report import UNCHANGED, Problem, listed
 from .rows import RelationKind, Subscription
 from .sequences import SequenceCopy, own_values
 
 #: For each other primary, the subscription by which it reads one primary. Several if it makes no difference which.
 Readers = Mapping[PrimaryCatalog, Sequence[Subscription]]
+
+KEEP_TRIGGER = "keep_entries"
 
 _REPAIR = "Run the repairs of check_setup() with all primaries"
 
@@ -84,7 +87,7 @@ def check_records(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
 def _what_is_left_out(primary: PrimaryCatalog, stored: Record, new: Record, sequences: list[SequenceCopy]) -> str:
     if (stored.node_id, stored.peers) != (new.node_id, new.peers):
         return "the primaries were approved under other node_ids, or one has been replaced"
-    names = []
+    names = [] if keeps_entries(primary) else ["the trigger that refuses a DELETE on chain"]
     for table in primary.tables.values():
         if table.oid in new.tables and stored.tables.get(table.oid) != table.version:
             names.append(table.name)
@@ -95,6 +98,10 @@ def _what_is_left_out(primary: PrimaryCatalog, stored: Record, new: Record, sequ
         if not set(readers) <= set(stored.copies.get(slot, ())):
             names.append(f"the reader of {SLOT}{slot}")
     return f"it does not cover {listed(names)}" if names else ""
+
+
+def keeps_entries(primary: PrimaryCatalog) -> bool:
+    return any((trigger.name, trigger.enabled) == (KEEP_TRIGGER, "O") for trigger in primary.triggers[CHAIN])
 
 
 def _links(primary: PrimaryCatalog) -> list[Subscription]:
@@ -130,8 +137,8 @@ def _subscriptions_to(source: PrimaryCatalog, target: PrimaryCatalog) -> list[Su
     return found
 
 
-def _replicated_tables(primary: PrimaryCatalog, readers: Readers) -> Iterator[tuple[str, frozenset[object]]]:
-    """The tables that this primary sends whole to each other one, and receives from each, with their columns."""
+def _replicated_tables(primary: PrimaryCatalog, readers: Readers) -> Iterator[tuple[str, Hashable]]:
+    """The tables that this primary sends whole to each other one, and receives from each, with their definitions."""
     names = {name for name, table in primary.relations.items() if table.kind == RelationKind.TABLE}
     for links in readers.values():
         publications = [primary.publications[name] for name in links[0].publications]
@@ -142,7 +149,7 @@ def _replicated_tables(primary: PrimaryCatalog, readers: Readers) -> Iterator[tu
     for link in _links(primary):
         names &= set(link.tables) - set(link.copying)
     for name in names:
-        yield name, frozenset((column.name, column.type, column.generated) for column in primary.columns[name])
+        yield name, accepted_rows(primary, name)
 
 
 def _copies(primary: PrimaryCatalog, readers: Readers) -> dict[str, list[str]]:

@@ -3,10 +3,11 @@
 import re
 import time
 from collections.abc import Iterator, Sequence
+from itertools import permutations
 from typing import NamedTuple
 
 from ..support.redaction import redacted
-from .catalog import CHAIN, PrimaryCatalog
+from .catalog import CHAIN, PrimaryCatalog, literal
 from .report import Problem, listed
 from .rows import Slot, Subscription, WorkerRow
 
@@ -112,6 +113,19 @@ def check_streams(streams: Sequence[ReplicationStream]) -> Iterator[Problem]:
             time.sleep(POLL_SECONDS)  # a worker sends no notification
 
 
+def report_lost_entries(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
+    """Report a primary that lacks an entry of its own which another one has. No subscription will bring it back."""
+    for primary, other in permutations(primaries, 2):
+        if (end := last_entry(primary)) is None or not last_entry(other):
+            continue
+        own = f"select zk_id from public.chain where zk_id > {end:d} and node_id = {literal(primary.node)} limit 1"  # noqa: S608
+        for row in other.ask_if_allowed(own) or []:
+            if (last_entry(primary) or 0) < row["zk_id"]:  # it may have just written it
+                what = f"The primary has lost its transaction {row['zk_id']}, which {other.node} has."
+                yield primary.problem("entries", f"{what} Stop all writers, and recover as from a lost disk.")
+                return
+
+
 def report_missing_entries(primaries: Sequence[PrimaryCatalog], seconds: float | None = None) -> Iterator[Problem]:
     """Wait until all have the newest entry, and report those that do not. ``seconds``: by default, their timeout."""
     deadline = time.monotonic() + (primaries[0].timeout if seconds is None else seconds)
@@ -165,7 +179,7 @@ def _late_stream_problem(stream: ReplicationStream, worker: WorkerRow) -> Proble
         return _stopped_stream_problem(stream, worker, f"has received nothing within {target.timeout:g} s")
     if _slot_is_read(stream):
         what = f"The subscription {stream.name} has not caught up with {source.node} within {target.timeout:g} s."
-        advice = "It lags, or waits for a lock or another link. Repair the other links, and check again."
+        advice = "It lags, or waits for a lock or another link. If a slot was made again, recover as from a lost disk."
     else:
         what = f"The subscription {stream.name} runs, but does not read its slot on {source.node}."
         advice = "See whether its connection is cut, or leads elsewhere."

@@ -28,6 +28,8 @@ def check_connection(db: object, node_id: str) -> None:
         what = f"connect({node_id!r}) returned None"
     elif not isinstance(db, psycopg.Connection):  # its text might be a connection string with a password
         what = f"connect({node_id!r}) returned an object of type {type(db).__name__}"
+    elif not db.closed and db.info.encoding == "ascii":  # psycopg would return bytes for text
+        raise SetupError(f"{node_id} sends SQL_ASCII. Nothing was committed. Connect with client_encoding='utf8'.")
     elif getattr(db, "_pool", None):  # psycopg has no public name for it
         what = f"The connection to {node_id} belongs to psycopg_pool, whose next user would get the writer's settings"
     elif db.info.transaction_status != TransactionStatus.IDLE:

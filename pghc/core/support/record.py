@@ -51,12 +51,20 @@ VERSIONS = f"""(select json_object_agg(part, version)::text from (
     from pg_subscription s join pg_subscription_rel on srsubid = s.oid and srrelid = to_regclass('public.chain')
     ) parts (part, version))"""
 
-#: A digest of what the other regions need to know of the table ``c`` to apply its rows.
-TABLE_VERSION = """left(encode(sha256(textsend(concat(
+#: A digest of all that decides which rows the table ``c`` accepts, and so whether the other regions can apply them.
+#: Types can be nested, so a table with a type of the user's depends on all enums and domains.
+TABLE_VERSION = """left(encode(sha256(convert_to(concat(
     (select nspname from pg_namespace where oid = c.relnamespace), c.relname, c.relpersistence, c.relreplident,
     array(select relid::oid from pg_partition_ancestors(c.oid)),
-    array(select (attname, atttypid, atttypmod, attgenerated) from pg_attribute
-          where attrelid = c.oid and attnum > 0 and not attisdropped order by attnum)))), 'hex'), 12)"""
+    array(select (attname, atttypid, atttypmod, attnotnull, attgenerated) from pg_attribute
+          where attrelid = c.oid and attnum > 0 and not attisdropped order by attnum),
+    array(select oid from pg_constraint where conrelid = c.oid and contype in ('c', 'x') order by oid),
+    array(select distinct (indkey, indpred is null)::text from pg_index
+          where indrelid = c.oid and indisunique order by 1),
+    case when exists (select from pg_attribute where attrelid = c.oid and atttypid >= 16384)
+         then array(select oid || enumlabel::text from pg_enum
+                    union all select oid::text from pg_constraint where contypid > 0 order by 1) end
+    ), 'UTF8')), 'hex'), 12)"""
 
 #: The definition of a row of pg_sequence, which any role may read.
 SEQUENCE_VERSION = "concat_ws(' ', seqmin, seqmax, seqstart, seqincrement, seqcycle)"
@@ -138,7 +146,7 @@ def why_not_approved(record: Record | None, server: str, versions: str) -> str:
     if record is None:
         return "the set-up has not been approved"
     if record.server != server:
-        return "this server was promoted or copied after the set-up was approved, and may lack transactions"
+        return "this server was promoted or copied since the approval, so first recover as from a lost disk"
     return record.what_has_changed(versions)
 
 

@@ -98,6 +98,7 @@ def test_everyday_work_needs_no_approval(operator, stack):
         "create index by_balance on account (balance); drop index by_balance",
         "grant select on account to public; revoke select on account from public",
         "vacuum full account, chain",
+        "reindex table concurrently account",
         "vacuum freeze pg_publication, pg_subscription_rel",
         f"alter subscription {name} disable",
         f"alter subscription {name} enable",
@@ -145,6 +146,12 @@ def test_a_plain_delete_on_the_chain_is_refused(operator, statement):
     [
         ("alter table account add notes text", "alter table account drop notes"),
         ("alter table account alter balance type bigint", "alter table account alter balance type int"),
+        ("alter table account alter balance set not null", "alter table account alter balance drop not null"),
+        (
+            "alter table account drop constraint account_balance_check",
+            "alter table account add constraint account_balance_check check (balance >= 0)",
+        ),
+        ("create unique index one_each on account (id, balance)", "drop index one_each"),
     ],
 )
 def test_a_table_that_is_altered_on_one_primary_is_refused_there_and_not_approved(operator, change, undo):
@@ -157,6 +164,32 @@ def test_a_table_that_is_altered_on_one_primary_is_refused_there_and_not_approve
             operator.run(node_id, TOUCH)
     operator.primaries[US].execute(undo)
     assert "does not cover public.account" in str(check_setup(operator.primaries))
+    assert approve_setup(operator.primaries)
+
+
+def test_a_value_that_one_primary_has_added_to_an_enum_is_refused_in_any_encoding(operator, sequencer):
+    change_schema(
+        operator.primaries, """create type size as enum ('s'); create table shirt ("größen" size[] primary key)"""
+    )
+    writer = Writer(sequencer, US, partial(operator.connect, client_encoding="latin1"))
+    run(writer, "insert into shirt values ('{s}')")
+    operator.primaries[US].execute("alter type size add value 'm'")
+    for words in ("has changed since", "was not in all regions"):
+        with pytest.raises(SetupError, match=f"shirt, which {words}"):
+            run(writer, "insert into shirt values ('{m}')")
+        assert not approve_setup(operator.primaries)
+    with pytest.raises(SetupError, match="client_encoding='utf8'"):
+        run(Writer(sequencer, US, partial(operator.connect, client_encoding="sql_ascii")), "select")
+    assert change_schema(operator.primaries, "drop table shirt; drop type size")
+
+
+def test_an_approval_restores_the_trigger_that_keeps_the_entries_or_names_the_right_that_it_lacks(operator, app, stack):
+    us = operator.primaries[US]
+    us.execute("alter table chain disable trigger keep_entries; alter table chain owner to app")
+    assert "does not cover the trigger" in str(check_setup(operator.primaries))
+    with pytest.raises(SetupError, match=r"us-east: .* needs a new trigger .*Grant this role CREATE"):
+        approve_setup(operator.primaries | {US: stack.enter_context(app(US))})
+    us.execute("alter table chain owner to postgres")
     assert approve_setup(operator.primaries)
 
 

@@ -488,11 +488,36 @@ def test_a_restored_primary_does_not_fill_the_number_of_a_transaction_that_anoth
     writer = new_writer(operator, kind)
     payment = restored(lambda: pay(writer))
     last = end(operator.primaries[EU])
-    with pytest.raises(SetupError, match=f"eu-west has lost its transaction {last + 1}, which ap-south has"):
+    with pytest.raises(SetupError, match=f"eu-west has lost transaction {last + 1}, which ap-south has"):
         pay(writer)
     assert end(operator.primaries[EU]) == last
-    assert f"lacks entry {last + 1}, which us-east has" in str(check_setup(operator.primaries, timeout=2))
-    with pytest.raises(SetupError, match=f"eu-west: The primary lacks entry {last + 1}"):
+    [problem] = check_setup(operator.primaries).problems
+    assert f"lost its transaction {last + 1}, which us-east has" in problem.what
+    with pytest.raises(SetupError, match=f"eu-west: The primary has lost its transaction {last + 1}"):
+        approve_setup(operator.primaries)
+    recover(operator, servers)
+    assert not missing(operator, [payment])
+
+
+def test_a_restored_primary_that_lacks_the_entry_of_another_is_named_even_if_its_number_is_forgotten(
+    operator, servers, restored
+):
+    def pay_and_forget():
+        payment = pay(writer := new_writer(operator, node_id=US))
+        until("eu-west has it", lambda: payment in payments(operator.primaries[EU]))
+        passed = "select from pg_replication_slots where confirmed_flush_lsn < %s"
+        [(position,)] = operator.primaries[US].execute("select pg_current_wal_lsn()")
+        until("its slots have passed it", lambda: not operator.primaries[US].execute(passed, [position]).rowcount, 60)
+        writer.sequencer.forget(end(operator.primaries[US]))
+        return payment
+
+    payment = restored(pay_and_forget)
+    with pytest.raises(SetupError, match=r"eu-west has lost transaction .* recover as from a lost disk"):
+        pay(new_writer(operator))
+    until(
+        "the check names it", lambda: "The primary lacks entry" in str(check_setup(operator.primaries, timeout=2)), 60
+    )
+    with pytest.raises(SetupError, match="eu-west: The primary lacks entry"):
         approve_setup(operator.primaries, timeout=1)
     recover(operator, servers)
     assert not missing(operator, [payment])
@@ -509,7 +534,7 @@ def test_a_batch_does_not_fill_its_own_numbers_on_a_restored_primary(operator, s
     payment, number = restored(write)
     shared.batch.replace(range(number, number + 1))  # as if the server had failed within that batch
     shared.batch.use_up_to(number)
-    with pytest.raises(SetupError, match="has lost its transaction"):
+    with pytest.raises(SetupError, match="has lost transaction"):
         pay(writer)
     recover(operator, servers)
     assert not missing(operator, [payment])

@@ -297,8 +297,6 @@ RAISE = "update account set balance = balance + 1000"
         f"{RAISE}; end; {RAISE}",
         f"{RAISE}; commit and chain",
         f"savepoint mine; rollback to mine; {RAISE}; commit",
-        f"rollback; {RAISE}",
-        "rollback; create table fresh (id int)",
     ],
 )
 @both_writers
@@ -308,6 +306,22 @@ def test_a_script_that_ends_the_transaction_commits_nothing(db, script):
         run(writer, script)
     run(writer, "update account set balance = balance")  # its number is filled, and the session can write again
     assert everywhere(db, "table account") == before
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "rollback; {write}",
+        "{write}; close all; commit; {write}",
+        "{write}; close all; commit; begin; select 1 / 0",
+        "rollback and chain; {write}; commit; {write}",
+        "rollback and chain; {write}; commit and chain; {write}",
+    ],
+)
+@both_writers
+def test_a_script_that_has_got_past_the_end_of_its_transaction_is_never_told_that_nothing_has_committed(db, script):
+    with pytest.raises(MaybeCommitted, match="ran COMMIT or ROLLBACK"):
+        run(db.writer(US, **PATIENT), script.format(write="update cart set id = id"))
 
 
 @pytest.mark.parametrize("ending", ["commit", "rollback"])

@@ -101,9 +101,9 @@ def test_a_writer_shows_that_it_lives_before_it_asks_for_its_number(monkeypatch)
 
 
 def test_the_time_out_of_a_writer_names_a_number_that_was_forgotten_too_early(monkeypatch):
-    sequencer = Mock(path="/order", last=lambda _: 1, owner=lambda *_: None)
+    sequencer = Mock(path="/order", last=lambda *_, **__: 1, owner=lambda *_: None)
     monkeypatch.setattr(guard, "Tables", Mock())
-    servers = Mock(sequencer=sequencer, deadline=time.monotonic(), begin=lambda _: Mock(last=START))
+    servers = Mock(sequencer=sequencer, deadline=time.monotonic(), last_entries=lambda except_of: {})
     outcome = CommitProgress(US, Stalls(US, 1))
     expired = guard.TransactionGuard(servers, Limits(60, 1, 5, 0), None, outcome)
     with pytest.raises(NotCommitted, match=r"entry 1 .*/order lacks this number"), outcome.reported(), closing(expired):
@@ -145,5 +145,5 @@ def test_an_entry_that_its_owner_commits_while_the_peers_are_asked_is_not_taken_
     with owners.primary(entry) as there:
         owners.refuse_if_lost(entry, there)
         owners_last.append(START)
-        with pytest.raises(SetupError, match="has lost its transaction 1"):
+        with pytest.raises(SetupError, match="has lost transaction 1"):
             owners.refuse_if_lost(entry, there)
