@@ -1,6 +1,6 @@
 """Figures of a running cluster and of runs on it, made by `pghc.lab.plots`: the lessons' ``lab.plot``."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import permutations
 
 from pghc.app.histories.history import Final
@@ -24,7 +24,7 @@ from pghc.lab.plots.request_path import request_path
 from pghc.lab.plots.spacetime_diagrams import replication
 from pghc.lab.race import Race
 from pghc.lab.runs.results import Run, by_name
-from pghc.lab.tracing import changes
+from pghc.lab.tracing import PastHold, changes
 from pghc.lab.writes import check_drawable
 from pghc.topology import Topology, View
 
@@ -111,7 +111,7 @@ class Figures:
         with db.open_primaries() as primaries:
             messages = changes(primaries, tables, links, past_holds, self._topology, known, db.traced_replicas)
         holds = [(hold.begin_ms, hold.end_ms, hold.name) for hold in past_holds]
-        return replication(self._topology.names, messages, holds)
+        return replication(self._topology.names, messages, [*holds, *_reconnections(past_holds, messages)])
 
     def deliveries(self, region: str, runs: Mapping[str, Sequence[Message]], fault: str = "") -> Plot:
         """The order in which ``region`` delivered a few writes. ``runs``: results of `Database.writes`, by name.
@@ -212,7 +212,19 @@ class Figures:
             if all(one.seen[one.origin] < other.seen.get(one.origin, float("inf")) for one, other in pairs):
                 heading += f" before any other entry {anomaly.zk_id} had arrived"
             return names, heading
-        return names, ""
+        return names, f"The run is invalid at entry {anomaly.zk_id} ({anomaly.kind})"
+
+
+def _reconnections(holds: Sequence[PastHold], messages: Sequence[Message]) -> Iterator[tuple[float, float, str]]:
+    """For each hold that has kept a change back, the time from its end until its slowest link delivered again."""
+    for hold in holds:
+        firsts = []
+        for source, target in hold.links:
+            kept = [each for each in messages if each.origin == source and each.seen[source] < hold.end_ms]
+            arrivals = [{**each.seen, **each.arrived}.get(target, 0.0) for each in kept]
+            firsts += sorted(ms for ms in arrivals if ms > hold.end_ms)[:1]
+        if firsts:
+            yield hold.end_ms, max(firsts), "reconnecting after the hold"
 
 
 def _span(messages: Sequence[Message]) -> tuple[int, int]:

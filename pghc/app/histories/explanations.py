@@ -3,6 +3,7 @@
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from functools import cached_property
 from itertools import islice
 
@@ -46,10 +47,10 @@ class Explanations:
         return _ColumnIndex(self.appends.zk_id)
 
     @cached_property
-    def _tables(self) -> list[tuple[str, Requests, _ColumnIndex]]:
+    def _tables(self) -> list[tuple[RegionChain, Requests, _ColumnIndex]]:
         """Each region's table of requests, with an index of its entries."""
         chains = self.heard.chains.values()
-        return [(each.region, each.requests, _ColumnIndex(each.requests.zk_ids)) for each in chains if each.requests]
+        return [(each, each.requests, _ColumnIndex(each.requests.zk_ids)) for each in chains if each.requests]
 
     def _when(self, time: int) -> str:
         return f"{(time - self.heard.start) / 1e9:.6f} s"
@@ -78,8 +79,8 @@ class Explanations:
     def _where(self, number: int, zk_id: int) -> str:
         """The regions whose tables of requests contain this append as this entry."""
         return both(
-            region
-            for region, table, index in self._tables
+            chain.region
+            for chain, table, index in self._tables
             if any(table.numbers[place] == number for place in index.places(zk_id))
         )
 
@@ -105,7 +106,20 @@ class Explanations:
             words += [f"in the chain of {', '.join(holders)}"] if (holders := self.heard.holders(row)) else []
             return f"{named(row)}, {' and '.join(words) or 'returned by a read'}"
 
-        return fork((self.heard.known[zk_id], *rivals), "", said)
+        rows = self.heard.known[zk_id], *rivals
+        anomaly = fork(rows, "", said)
+        if common := set.intersection(*map(self._appends_with, rows)):
+            clue = f"{'both' if len(rows) == 2 else 'all'} belong to one request, {self.request(min(common))}"
+            return replace(anomaly, explanation=f"{anomaly.explanation}; {clue}")
+        return anomaly
+
+    def _appends_with(self, row: Row) -> set[int]:
+        """The appends that were acknowledged with this entry, or that a region which has it lists in its place."""
+        numbers = {number for number in self._appends_by_entry.places(row.zk_id) if self.heard.row(number) == row}
+        for chain, table, index in self._tables:
+            if list(self.heard.rows(chain, row.zk_id)) == [row]:
+                numbers.update(table.numbers[place] for place in index.places(row.zk_id))
+        return numbers
 
     def repeated(self, number: int, first: Row, event: Event) -> Anomaly:
         again = event.value

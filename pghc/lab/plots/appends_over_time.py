@@ -1,5 +1,6 @@
 """The appends of runs over time, by region, below the faults that they met."""
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -16,6 +17,8 @@ from pghc.lab.runs.results import Run
 #: More faults than this are shaded, but not named.
 MOST_LABELS = 40
 _CROSS = "last append of a silent region"
+_DOT = "first append after all repairs"
+_BAR = "a fault, until its repair has finished"
 #: Points of one line. A screen shows no more.
 _POINTS = 2000
 #: In inches: the figure's width, the least width of a panel, a panel's height, a line of labels, and a letter.
@@ -52,7 +55,8 @@ def appends(runs: Sequence[tuple[str, Run]], regions: Sequence[str] = ()) -> Plo
     panels[-1].set_xlabel("seconds")
     lines = {line.get_label(): line for axes in panels for line in axes.get_legend_handles_labels()[0]}
     if lines:
-        legend_below(plot, handles=[lines[name] for name in (*regions, _CROSS) if name in lines], ncols=len(lines))
+        names = (*regions, _CROSS, _DOT, _BAR)
+        legend_below(plot, handles=[lines[name] for name in names if name in lines], ncols=3)
     return plot.state(_conclusion(runs), " ".join(_in_words(name, run) for name, run in runs))
 
 
@@ -68,6 +72,9 @@ def _draw_appends(axes: Axes, run: Run, regions: Sequence[str], most: int, share
         if region in run.progress.silent:
             mark = RED if run.progress.live is False else GREY
             axes.plot(made.last, total, "X", color=mark, markersize=8, label=_CROSS, clip_on=False, zorder=4)
+        before = bisect_right(made.times, run.faults.last_repair)
+        if run.faults.last_repair and before < total:
+            axes.plot(made.times[before], before + 1, "o", color=INK, fillstyle="none", label=_DOT, zorder=4)
     axes.set_yticks([tick for tick in MaxNLocator(4, integer=True).tick_values(0, most) if tick <= 1.08 * most])
     axes.set_ylim(-0.05 * most, 1.08 * most / share)
     axes.set_ylabel("appends so far", y=share / 2)
@@ -101,7 +108,7 @@ def _draw_faults(axes: Axes, faults: Sequence[Fault], labels: Sequence[_Label], 
     axes.broken_barh(list(map(span, faults)), (0, 1), transform=across, color=FAULT, alpha=0.6, linewidth=0, zorder=0)
     for label in labels:
         bottom = 1 - lane * (label.lane + 1)
-        axes.broken_barh([span(label.fault)], (bottom, lane / 7), transform=across, color=GREY, linewidth=0)
+        axes.broken_barh([span(label.fault)], (bottom, lane / 7), transform=across, color=GREY, linewidth=0, label=_BAR)
         write(axes, label.fault.name, (label.start, bottom), (1, 5), FINE, xycoords=across)
 
 

@@ -668,6 +668,19 @@ def test_after_a_fork_every_acknowledged_entry_that_a_region_lacks_is_counted() 
     assert verdict.counts == {"fork": 3, "lost": 6, "diverged": 3}
 
 
+@pytest.mark.parametrize("is_one", [True, False])
+def test_a_fork_says_if_both_entries_belong_to_one_request(is_one: bool) -> None:
+    ours, theirs = successor(None, "a"), successor(None, "b")
+    tables = {
+        "a": Final((ours,), requests=(("q1", 1),)),
+        "b": Final((theirs,), requests=(("q1" if is_one else "q2", 1),)),
+    }
+    ends = [event._replace(value=tables[event.region]) for event in finals([])]
+    verdict = check_history([*events_of("a/1", "q1", ours, 0, 5), *events_of("b/1", "q2", theirs, 0, 5)[:1], *ends])
+    [fork] = [anomaly for anomaly in verdict.anomalies if anomaly.kind == "fork"]
+    assert str(fork).endswith("both belong to one request, q1") is is_one
+
+
 def test_an_acknowledged_entry_is_lost_where_another_stands_however_regular_the_chains_look() -> None:
     verdict = check_history([*RIGHT, *events_of("c/1", "qx", FORKS[3], 0, 50), *finals(GOOD)])
     assert verdict.counts == {"fork": 1, "lost": 1}

@@ -1,0 +1,26 @@
+"""The figure of a run says what its verdict says."""
+
+from matplotlib.text import Text
+
+from pghc import Lab
+from pghc.app.postgres.store import Store
+from pghc.app.writers.choosing import new_request_id
+from pghc.core.chain import successor
+from pghc.lab import timeline
+from pghc.lab.figures import Figures
+
+
+def test_two_entries_of_one_request_are_two_writes(cluster, views):
+    request = new_request_id()
+    with Lab(cluster).faults.partition("us-east", "ap-south"), Lab(cluster).faults.partition("eu-west", "ap-south"):
+        for region in ("us-east", "ap-south"):
+            with Store(views[region]) as store:
+                store.insert(successor(None, store.node), request, store.cursor().chain)
+    assert {each.label for each in timeline.writes(list(views.values()))} == {"1 us-east", "1 ap-south"}
+
+
+def test_the_entries_before_an_anomaly_are_not_drawn_under_a_heading_that_says_all_is_well(cluster):
+    run = Lab(cluster).run("numbered", seconds=2, clients=4)
+    figure = Figures(cluster).spacetime(run, first=1, entries=1)
+    assert run.verdict.valid is False
+    assert any(text.get_text().startswith("The run is invalid at entry") for text in figure.findobj(Text))
