@@ -27,13 +27,14 @@ PATIENCE = 0.5
 
 # A replicated row has the commit time of the region that wrote it, which is not always the node that it names. The
 # subscription tells which region that was. Rows that were applied from the log were made here.
+# The request tells, because a row that was held back is inserted by a later transaction.
 _WRITES = """
-    select r.request_id::text, r.position, c.zk_id, c.node_id, c.hash,
-           1000 * extract(epoch from case w.roident when 0 then pg_xact_commit_timestamp(c.xmin)
+    select r.position, c.zk_id, c.node_id, c.hash,
+           1000 * extract(epoch from case w.roident when 0 then pg_xact_commit_timestamp(r.xmin)
                                                     else r.seen end)::float,
            w.roident = 0 or o.roname = 'log', s.subname
     from pghc.request r join public.chain c using (zk_id)
-         cross join lateral pg_xact_commit_timestamp_origin(c.xmin) w
+         cross join lateral pg_xact_commit_timestamp_origin(r.xmin) w
          left join pg_replication_origin o on o.roident = w.roident
          left join pg_subscription s on o.roname = 'pg_' || s.oid
     where c.zk_id between %s and %s"""
@@ -46,30 +47,29 @@ def writes(views: Sequence[View], first: int = 1, last: int = 1 << 62) -> list[M
     `Unavailable` when a primary cannot be reached.
     """
     origin_of = {node.name: node.region for view in views for node in view.topology.nodes}
-    rows: dict[str, Row] = {}
-    seen: dict[str, dict[str, float]] = {}
-    sources: dict[str, dict[str, str]] = {}
-    positions: dict[str, int] = {}
+    seen: dict[Row, dict[str, float]] = {}  # not by request, because a faulty writer may give one request two rows
+    sources: dict[Row, dict[str, str]] = {}
+    positions: dict[Row, int] = {}
     for view in views:
         with Primary(view) as reader:
-            for request, position, zk_id, node_id, digest, had, here, way in reader.rows(_WRITES, first, last):
-                rows.setdefault(request, Row(zk_id, node_id, digest))
-                positions[request] = position
-                seen.setdefault(request, {})[view.region] = had
+            for position, zk_id, node_id, digest, had, here, way in reader.rows(_WRITES, first, last):
+                row = Row(zk_id, node_id, digest)
+                positions[row] = position
+                seen.setdefault(row, {})[view.region] = had
                 if here or way:  # else the row was copied when a lost server was rebuilt
-                    sources.setdefault(request, {})[view.region] = view.region if here else publisher(way)
+                    sources.setdefault(row, {})[view.region] = view.region if here else publisher(way)
     with Log(views[0]) as sequencer:
         logged = sequencer.times(set(positions.values()))
-    claims = Counter(row.zk_id for row in rows.values())
-    taken = {(row.zk_id, region) for request, row in rows.items() for region in seen[request]}
+    claims = Counter(row.zk_id for row in seen)
+    taken = {(row.zk_id, region) for row, regions in seen.items() for region in regions}
     messages = []
-    for request, row in sorted(rows.items(), key=lambda pair: (pair[1], min(seen[pair[0]].values()))):
+    for row in sorted(seen):
         origin = origin_of.get(row.node_id, "")
         label = str(row.zk_id) if claims[row.zk_id] == 1 else f"{row.zk_id} {origin}"
         holders = [view.region for view in views if (row.zk_id, view.region) in taken]
-        not_here = refused(views[0].topology, origin, seen[request], holders)
-        when = logged.get(positions[request])
-        messages.append(Message(label, origin, seen[request], when, not_here, sources.get(request, {})))
+        not_here = refused(views[0].topology, origin, seen[row], holders)
+        when = logged.get(positions[row])
+        messages.append(Message(label, origin, seen[row], when, not_here, sources.get(row, {})))
     return messages
 
 

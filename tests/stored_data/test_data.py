@@ -11,9 +11,11 @@ from typing import Any
 import pytest
 
 from pghc.app.audit import audit_regions
+from pghc.cluster.app_database import drift
 from pghc.cluster.embedded.backend import Embedded
 from tests.helpers import ROOT
 from tests.helpers.commands import output_of
+from tests.helpers.plain_readers import overtake, polling
 from tests.helpers.release import RELEASED, environment
 from tests.helpers.waiting import until
 
@@ -71,6 +73,14 @@ def test_a_cluster_keeps_its_chain_and_goes_on(old: dict[str, Any], opened: Embe
     assert {part.checked["entries"] for part in each.values()} == {count + 3}
     rows = output_of(opened.directory, "tail", "--last", str(count + 3), "--json").splitlines()
     assert [[*json.loads(row).values()] for row in rows[:count]] == old["chain"]
+
+
+def test_a_cluster_holds_early_entries_back_from_its_next_start_on(opened: Embedded) -> None:
+    assert opened.news == []
+    assert not any(drift.find([opened.view(name) for name in opened.topology.names]))
+    with polling(opened) as reads:
+        overtake(opened)
+    assert reads.wrong == []
 
 
 def test_histories_get_the_same_verdict(old: dict[str, Any]) -> None:

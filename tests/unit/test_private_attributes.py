@@ -43,9 +43,10 @@ def test_a_client_of_kazoo_has_the_attribute(name):
     attrgetter(name)(KazooClient())  # it is never started
 
 
-def test_a_connection_of_psycopg_has_its_adapters():
+@pytest.mark.parametrize("name", ["_adapters", "_notice_handlers", "_notify_handlers"])
+def test_a_connection_of_psycopg_has_the_attribute(name):
     unconnected = psycopg.pq.PGconn.connect_start(b"not a connection string")
-    assert hasattr(psycopg.Connection(unconnected), "_adapters")
+    assert hasattr(psycopg.Connection(unconnected), name)
 
 
 def test_a_pool_of_psycopg_names_itself_in_its_connections():

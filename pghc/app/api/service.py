@@ -272,8 +272,8 @@ class Reads:
         return False
 
     async def of_request(self, request_id: str) -> Row | None:
-        """The entry of an earlier append with this id, if the region's primary has it, and all entries before it."""
-        entry = partial(self._primary.entry, request_id, prefix=self._ordering == "log")
+        """The entry of an earlier append with this id, if the chain of the region's primary has it."""
+        entry = partial(self._primary.entry, request_id)
         return await asyncio.get_running_loop().run_in_executor(self._threads, entry)
 
     async def verify(self, last: int, position: int = 0) -> HistoryVerdict:

@@ -72,7 +72,7 @@ class Applier:
     def _take_early_arrivals(
         self, cursor: psycopg.Cursor[TupleRow], upto: int, rows: Sequence[Row], requests: Sequence[tuple[str, int, int]]
     ) -> set[int]:
-        """The numbers up to ``upto`` whose rows have already arrived by replication, out of order.
+        """The numbers up to ``upto`` whose rows have already arrived by replication. They now enter the chain.
 
         Both rows and requests are compared. An applier that has missed an earlier duplicate of a request would number
         all later requests wrongly, and often still compute the same rows.

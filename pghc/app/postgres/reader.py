@@ -103,20 +103,18 @@ class Reader(Closing):
         rows = self.rows(query, what="read the last entry", timeout=timeout)
         return Row(*rows[0]) if rows else None
 
-    def entry(self, request_id: str, *, prefix: bool = False) -> Row | None:
-        """The entry of this request, or None if this server has none.
-
-        With ``prefix``, an entry above the watermark is left out.
-        """
+    def entry(self, request_id: str) -> Row | None:
+        """The entry of this request, or None if this server's chain has none."""
         query = """select e.zk_id, e.node_id, e.hash from pghc.request r join public.chain e using (zk_id)
-                   where r.request_id = %s and (not %s or r.zk_id <= (select zk_id from pghc.cursor))"""
-        rows = self.rows(query, request_id, prefix, what="look up a request")
+                   where r.request_id = %s"""
+        rows = self.rows(query, request_id, what="look up a request")
         return Row(*rows[0]) if rows else None
 
     def recent(self, limit: int = 10, *, after: int = 0, prefix: bool = True) -> tuple[int, list[Row]]:
         """The watermark of this server and its newest ``limit`` entries above number ``after``, ascending.
 
         With ``prefix``, entries above the watermark are left out, so no entry is shown without all entries before it.
+        Only a writer that calls `Store.insert` leaves such entries in the chain.
         """
         query = """
             with mark as materialized (select zk_id from pghc.cursor)
@@ -160,7 +158,8 @@ class Reader(Closing):
 
     def requests(self, *, batch: int = 50_000) -> Iterator[tuple[str, int]]:
         """The request id and zk_id of every entry on this server, ascending by zk_id."""
-        query = "select request_id::text, zk_id from pghc.request where zk_id > 0 order by zk_id"
+        query = """select request_id::text, zk_id from pghc.request
+                   where zk_id between 1 and (select max(zk_id) from public.chain) order by zk_id"""
         yield from self._stream("read the requests", query, batch=batch)
 
     def _stream(self, what: str, query: str, *parameters: Any, batch: int) -> Iterator[TupleRow]:

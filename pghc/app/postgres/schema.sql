@@ -22,11 +22,12 @@ create table pghc.request (
 );
 
 -- Entries that have arrived and that the cursor does not cover yet. An entry that arrives before its predecessor waits
--- here until the gap is filled.
-create table pghc.early (zk_id bigint primary key, position bigint not null);
+-- here until the gap is filled. An entry of the log is held back: its node_id and hash are here, and not yet in the chain.
+-- pghc.apply asks for that by sending the request before the row. pghc.insert sends the row first, which shows at once.
+create table pghc.early (zk_id bigint primary key, position bigint not null, node_id text, hash text);
 
 -- The region's progress. Every log position up to "position" is settled here. The chain began at log position "chain"
--- and has every entry up to "zk_id", whose hash is "hash"; readers use this as their watermark. Its row is also the
+-- and has every entry up to "zk_id", whose hash is "hash". Its row is also the
 -- region's only lock: every change of the chain holds it. This primary's write-ahead log before "began" belongs to
 -- older chains, so subscribers start reading there.
 create table pghc.cursor (
@@ -43,6 +44,30 @@ insert into pghc.cursor (position, zk_id, hash, chain) values (0, 0, '', 0);
 -- write-ahead log. So a server with a lower term than others has followed a deposed primary.
 create table pghc.term (single boolean primary key default true check (single), epoch bigint not null);
 insert into pghc.term (epoch) values (0);
+
+-- Entries that were held back enter the chain when they leave pghc.early, which happens under the cursor's lock. They do
+-- so under a replication origin, so that they are not replicated again. A session without one borrows it, and must return
+-- it even after an error, because a rollback does not.
+create function pghc.release() returns trigger language plpgsql set search_path = '' as $$
+begin
+    if not exists (select from due where hash is not null) then
+        return null;
+    elsif pg_replication_origin_session_is_setup() then
+        insert into public.chain select zk_id, node_id, hash from due where hash is not null order by zk_id;
+        return null;
+    end if;
+    begin
+        perform pg_replication_origin_session_setup('held');
+        insert into public.chain select zk_id, node_id, hash from due where hash is not null order by zk_id;
+        perform pg_replication_origin_session_reset();
+    exception when others or query_canceled then
+        perform pg_replication_origin_session_reset() where pg_replication_origin_session_is_setup();
+        raise;
+    end;
+    return null;
+end $$;
+create trigger release after delete on pghc.early referencing old table as due execute function pghc.release();
+alter table pghc.early enable always trigger release;
 
 -- Advance the cursor over the entries that have arrived, save it, and notify waiting clients. The caller has locked the
 -- cursor's row, whose content is c. The settings force the index: a plan made for a short table is kept for a long one.
@@ -65,7 +90,7 @@ begin
 end $$;
 
 -- The triggers below run for every replicated row, while the next writer waits. To save queries they keep variables
--- until the transaction ends. "pghc.top" is the highest number that the chain had before. "pghc.zk_id" and
+-- until the transaction ends. "pghc.top" is the highest number that had arrived before. "pghc.zk_id" and
 -- "pghc.position" follow the entries that arrive in order. Replication runs with an empty search_path.
 
 -- Lock the cursor, because a local writer may be about to commit the same rows, and set the variables. Returns the top.
@@ -76,25 +101,40 @@ begin
     if coalesce(current_setting('pghc.top', true), '') = '' then
         set local enable_seqscan = off;  -- as in pghc.move
         select * into c from pghc.cursor for update;
-        perform set_config('pghc.top', greatest(c.zk_id, max(e.zk_id))::text, true),
+        perform set_config('pghc.top', greatest(c.zk_id, max(e.zk_id),
+                           (select max(h.zk_id) from pghc.early h where h.zk_id > c.zk_id))::text, true),
                 set_config('pghc.zk_id', c.zk_id::text, true), set_config('pghc.position', c.position::text, true)
         from public.chain e;
     end if;
     return current_setting('pghc.top');
 end $$;
 
--- Makes replication idempotent. It fires only for replicated rows (enable replica), as it would slow down a local COPY.
+-- Makes replication idempotent, and holds back a row whose request waits in pghc.early. A trigger that waited would keep
+-- the cursor locked. It fires only for replicated rows (enable replica), as it would slow down a local COPY.
 -- Two nodes that complete the same log entry write the same row, which is accepted once. A different row in the same
 -- place is left to the primary key, which refuses it.
 create function pghc.guard_chain() returns trigger language plpgsql as $$
+declare
+    there public.chain;
 begin
-    if new.zk_id > pghc.locked_top() then
+    if pg_trigger_depth() > 1 then  -- from pghc.release
+        return new;
+    elsif new.zk_id <= pghc.locked_top() then
+        select * into there from public.chain c where c.zk_id = new.zk_id;
+        if found then
+            return case when there <> new then new end;
+        end if;
+    elsif new.zk_id <= current_setting('pghc.zk_id')::bigint then  -- its request has come in order
         return new;
     end if;
-    if exists (select from public.chain c where c.zk_id = new.zk_id and c.node_id = new.node_id and c.hash = new.hash) then
-        return null;
+    update pghc.early e set node_id = coalesce(e.node_id, new.node_id), hash = coalesce(e.hash, new.hash)
+        where e.zk_id = new.zk_id returning e.zk_id, e.node_id, e.hash into there;
+    if not found then
+        return new;
+    elsif there <> new then
+        raise unique_violation using message = 'another row is held back for this place';
     end if;
-    return new;
+    return null;
 end $$;
 create trigger guard before insert on public.chain for each row execute function pghc.guard_chain();
 alter table public.chain enable replica trigger guard;
@@ -185,10 +225,11 @@ begin
     ) then
         raise unique_violation using message = 'another row than the log''s stands there';
     end if;
-    insert into public.chain select u.* from unnest(zk_ids, node_ids, hashes) u (zk_id, node_id, hash)
-        where early is null or u.zk_id <> all(early);
     insert into pghc.request (request_id, zk_id, position)
         select u.* from unnest(requests, zk_ids, positions) u (request_id, zk_id, position)
+        where early is null or u.zk_id <> all(early);
+    -- After the requests, so that another region holds these rows back if they come early
+    insert into public.chain select u.* from unnest(zk_ids, node_ids, hashes) u (zk_id, node_id, hash)
         where early is null or u.zk_id <> all(early);
     c.position := p; c.zk_id := n; c.hash := h;
     perform pghc.move(c);
@@ -247,8 +288,9 @@ grant select, insert, delete on pghc.early to pghc;
 grant select, update on pghc.cursor to pghc;
 -- By name alone: Postgres 19 gives the first of them another parameter.
 grant execute on function pg_replication_origin_session_setup, pg_replication_origin_session_reset,
-    pg_replication_origin_xact_setup to pghc;
+    pg_replication_origin_xact_setup, pg_replication_origin_session_is_setup to pghc;
 -- Appliers of the log write under this origin, so subscriptions with origin = none do not replicate their rows again.
 select pg_replication_origin_create('log') where pg_replication_origin_oid('log') is null;
+select pg_replication_origin_create('held') where pg_replication_origin_oid('held') is null;
 
 create publication pghc for table public.chain, pghc.request (request_id, zk_id, position) with (publish = 'insert');

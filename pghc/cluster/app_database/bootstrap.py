@@ -3,6 +3,7 @@
 Connections are a superuser's, in autocommit. Every function is idempotent.
 """
 
+import re
 from collections.abc import Iterable
 from importlib.resources import files
 from typing import Any
@@ -12,6 +13,22 @@ import psycopg
 from pghc.cluster import settings
 
 Connection = psycopg.AsyncConnection[Any]
+
+#: Whether the schema is that of version 0.8.0 or earlier, which holds no entry back.
+IS_OLDER = """select to_regproc('pghc.release') is null and to_regclass('pghc.cursor') is not null and array(
+    select attname::text from pg_attribute where attrelid = to_regclass('pghc.early') and attnum > 0 order by attnum
+    ) = '{zk_id, position}'"""
+
+#: The first schemas of this format moved the cursor after each row, with a function of their own.
+_DEFER_ARRIVED = """do $$ begin
+    if to_regproc('pghc.advance') is not null then
+        drop function pghc.advance;
+        drop trigger arrived on pghc.request;
+        create constraint trigger arrived after insert on pghc.request deferrable initially deferred
+            for each row execute function pghc.arrived();
+        alter table pghc.request enable replica trigger arrived;
+    end if;
+end $$;"""
 
 
 async def make(connection: Connection, statements: Iterable[str]) -> int:
@@ -42,6 +59,9 @@ async def make_schema(connection: Connection) -> None:
     if await cursor.fetchone() == (True,):
         async with connection.transaction():
             await connection.execute(schema().encode())
+    cursor = await connection.execute(IS_OLDER)
+    if await cursor.fetchone() == (True,):
+        await connection.execute(upgrade().encode())
 
 
 async def streams(connection: Connection, *, replicas_only: bool = False) -> int:
@@ -57,3 +77,16 @@ async def streams(connection: Connection, *, replicas_only: bool = False) -> int
 def schema() -> str:
     """The SQL that creates the lab's schema, from schema.sql."""
     return files("pghc.app.postgres").joinpath("schema.sql").read_text()
+
+
+def upgrade() -> str:
+    """The SQL that brings an older schema up to date, in one transaction. Its chain stays, and writers may run."""
+    statements = re.findall(r"(?ms)^create function .*?\$\$;$|^(?:create|alter)[^;\n]* trigger release[^;]*;", schema())
+    return f"""
+        set local lock_timeout = '10s';
+        lock table pghc.cursor in exclusive mode;
+        alter table pghc.early add node_id text, add hash text;
+        {"\n".join(statements).replace("create function", "create or replace function")}
+        {_DEFER_ARRIVED}
+        grant execute on function pg_replication_origin_session_is_setup to pghc;
+        select pg_replication_origin_create('held') where pg_replication_origin_oid('held') is null"""

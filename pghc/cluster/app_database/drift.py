@@ -1,7 +1,7 @@
 """Finds what a user has changed by hand in the lab's database on a primary. `failover.drift_repair` undoes it.
 
-Only the lab's own tables, functions, publication, subscriptions and slots are compared, and only in what all released
-schemas have in common. The user's other objects are not looked at.
+Only the lab's own tables, functions, publication, subscriptions and slots are compared. The user's other objects are
+not looked at.
 """
 
 from collections import Counter
@@ -30,7 +30,7 @@ TABLES = {
         "position bigint not null",
         "seen timestamp with time zone not null default clock_timestamp()",
     ),
-    "pghc.early": ("zk_id bigint not null", "position bigint not null"),
+    "pghc.early": ("zk_id bigint not null", "position bigint not null", "node_id text", "hash text"),
     "pghc.cursor": (
         "single boolean not null default true",
         "position bigint not null",
@@ -41,8 +41,8 @@ TABLES = {
     ),
     "pghc.term": ("single boolean not null default true", "epoch bigint not null"),
 }
-FUNCTIONS = ("move", "insert", "apply", "replicated", "begin", "anomalies")
-TRIGGER_FUNCTIONS = ("guard_chain", "guard_request", "arrived")
+FUNCTIONS = ("move", "locked_top", "insert", "apply", "replicated", "begin", "anomalies")
+TRIGGER_FUNCTIONS = ("guard_chain", "guard_request", "arrived", "release")
 _RIGHTS = {
     "public.chain": ("select", "insert"),
     "pghc.request": ("select", "insert"),
@@ -71,6 +71,7 @@ _EXPECTED = (
     *(f"a check on {table} (single)" for table in ("pghc.cursor", "pghc.term")),
     *(f"replica trigger {each}" for each in ("guard on public.chain", "guard on pghc.request")),
     "replica trigger arrived on pghc.request",
+    "always trigger release on pghc.early",
     *(f"function pghc.{name}" for name in (*FUNCTIONS, *TRIGGER_FUNCTIONS)),
     *_expected_rights(),
     "the right to use schema pghc",
@@ -78,6 +79,7 @@ _EXPECTED = (
     "public.chain (zk_id, node_id, hash) in publication pghc",
     "pghc.request (request_id, zk_id, position) in publication pghc",
     "replication origin log",
+    "replication origin held",
 )
 
 #: One line for each thing that there is, worded as in `_EXPECTED`. Every role may read these catalogs.
@@ -109,7 +111,8 @@ select format('unique index %%s', indexrelid::regclass) from t join pg_index on 
 where indisunique and not indisprimary
 union all
 select format('%%strigger %%s on %%s',
-              case tgenabled when 'R' then 'replica ' when 'D' then 'disabled ' end, tgname, name)
+              case tgenabled when 'R' then 'replica ' when 'A' then 'always ' when 'D' then 'disabled ' end,
+              tgname, name)
 from t join pg_trigger on tgrelid = t.oid where not tgisinternal
 union all
 select format('rule %%s on %%s', rulename, name) from t join pg_rewrite on ev_class = t.oid
@@ -118,9 +121,6 @@ select 'function pghc.' || proname from f
 union all  -- one transaction has made all of them
 select 'its own version of function pghc.' || proname from f
 where made <> (select mode() within group (order by made) from f)
-union all  -- an older cluster's schema may lack this function
-select distinct 'triggers that call the dropped function pghc.locked_top' from f where prosrc ~ 'locked_top'
-and not exists (select from pg_proc where proname = 'locked_top' and pronamespace = to_regnamespace('pghc'))
 union all
 select 'revoked the right to execute pghc.' || proname from f
 where proname <> 'begin' and not has_function_privilege('pghc', f.oid, 'execute')
@@ -137,7 +137,7 @@ union all
 select format('%%s (%%s)%%s in publication pghc', name, array_to_string(attnames, ', '), ' where ' || rowfilter)
 from t join pg_publication_tables on name = schemaname || '.' || tablename where pubname = 'pghc'
 union all
-select 'replication origin log' from pg_replication_origin where roname = 'log'
+select 'replication origin ' || roname from pg_replication_origin where roname in ('log', 'held')
 """
 
 _SOUND_SUBSCRIPTIONS = f"""

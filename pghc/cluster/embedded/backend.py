@@ -17,7 +17,7 @@ from typing import Any
 import psycopg
 
 from pghc.cluster import connections, lost_data, topology_files
-from pghc.cluster.app_database import drift
+from pghc.cluster.app_database import bootstrap, drift
 from pghc.cluster.app_database.mesh import is_forked
 from pghc.cluster.embedded import migration, slow_starts
 from pghc.cluster.embedded.deployment import nodes_to_run
@@ -153,6 +153,10 @@ class Embedded(Replacing):
     def _repair(self, progress: Progress) -> None:
         """Restore replication and wait for it, unless the schema was changed. Lists manual changes in ``news``."""
         changed = self._changed_by_hand()
+        if differing := [each.node for each in changed if each.schema]:
+            for node in differing:
+                self._upgrade_if_older(node)
+            changed = self._changed_by_hand()
         if not any(each.schema for each in changed):
             restoring.restore(self, progress)
             changed = self._changed_by_hand() if changed and not self.lacking() else []  # or by a fail-over
@@ -163,6 +167,12 @@ class Embedded(Replacing):
             self._supervisor.ask("replicas", START)
         else:
             self._supervisor.ask("streams", START)
+
+    def _upgrade_if_older(self, node: str) -> None:
+        with connections.connected(self.view(self.topology.node(node).region), node) as connection:
+            if connections.value(connection, bootstrap.IS_OLDER):
+                with suppress(psycopg.ProgrammingError):  # it was also changed by hand, which the news will say
+                    connection.execute(bootstrap.upgrade().encode())
 
     def _changed_by_hand(self) -> list[drift.Changes]:
         """The changes that were made by hand, for each primary that has any."""

@@ -21,12 +21,10 @@ from pghc.errors import ClusterError
 from pghc.host.concurrency import in_parallel
 from pghc.topology import View
 
-#: An older cluster's schema may lack these.
-_HELPERS = ("advance", "locked_top")
 _DROP = f"""
     set local lock_timeout = '10s';
     drop publication if exists pghc;
-    drop function if exists {", ".join(f"pghc.{name}" for name in (*FUNCTIONS, *_HELPERS))};
+    drop function if exists {", ".join(f"pghc.{name}" for name in FUNCTIONS)};
     drop table if exists {", ".join(TABLES)};
     drop function if exists {", ".join(f"pghc.{name}" for name in TRIGGER_FUNCTIONS)} cascade"""
 #: A subscription cannot be made while its publication has a table that the subscriber lacks.

@@ -58,7 +58,9 @@ PAGES = 16
 #: The fields of `_Seen`, the server's time, and whether it is a replica. Only the lab's writers move the cursor, so the
 #: search for the first gap continues in the table: from the cursor, or from the last mark if that is of the same chain.
 _MARK = f"""
-    select c.chain, coalesce(gap.after, t.top), t.top, pg_relation_size('pghc.request') / 8192,
+    select c.chain, coalesce(gap.after, t.top),
+           greatest(t.top, (select max(zk_id) from pghc.early where zk_id > c.known)),
+           pg_relation_size('pghc.request') / 8192,
            pg_stat_get_tuples_updated('public.chain'::regclass) + pg_stat_get_tuples_deleted('public.chain'::regclass),
            1000 * extract(epoch from clock_timestamp())::float, pg_is_in_recovery()
     from (select chain, greatest(zk_id, case chain when %s then %s else 0 end) as known from pghc.cursor) c
@@ -68,13 +70,16 @@ _MARK = f"""
         from (select zk_id, row_number() over (order by zk_id rows unbounded preceding) as n
               from public.chain where zk_id > c.known) e
         where e.zk_id <> c.known + e.n or e.n > {LINKS // 4} limit 1) gap on true"""  # noqa: S608  # only a constant
+#: The entries that have arrived, also those that are held back. A later transaction moves these into the chain, so only
+#: their request tells how they came.
 _ROWS = f"""
-    select e.zk_id, e.node_id, e.hash, 1000 * extract(epoch from pg_xact_commit_timestamp(e.x))::float,
-           coalesce((pg_xact_commit_timestamp_origin(e.x)).roident, 0)::int, r.request_id, r.position,
+    select e.zk_id, e.node_id, e.hash, 1000 * extract(epoch from pg_xact_commit_timestamp(coalesce(r.x, e.x)))::float,
+           coalesce((pg_xact_commit_timestamp_origin(coalesce(r.x, e.x))).roident, 0)::int, r.request_id, r.position,
            1000 * extract(epoch from r.seen)::float
-    from (select c.*, c.xmin as x from public.chain c
+    from (select * from (select *, xmin as x from public.chain union all
+                         select zk_id, node_id, hash, xmin from pghc.early where hash is not null) arrived
           where zk_id > %s or zk_id = any(%s) or zk_id between %s and %s order by zk_id desc limit {ROWS}) e
-    left join (select * from pghc.request where ctid >= %s::tid) r using (zk_id)
+    left join (select *, xmin as x from pghc.request where ctid >= %s::tid) r using (zk_id)
     order by e.zk_id"""  # noqa: S608  # only a constant is inserted
 
 

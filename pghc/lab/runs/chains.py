@@ -116,7 +116,7 @@ class _ChainState(NamedTuple):
     watermark: int
     hash: str  # of the entry at the watermark
     last: Row | None
-    early: int  # how many entries are above the watermark
+    early: int  # how many entries have arrived above the watermark
 
     @property
     def chain(self) -> tuple[int, str, Row | None, int]:
@@ -239,7 +239,8 @@ class _WatchedPrimary:
         """Read, store and return the primary's state, which is None if the read fails."""
         try:
             cursor = self.reader.cursor()
-            above = "select count(*)::int from public.chain where zk_id > %s"
+            above = """select greatest(count(*), (select count(*) from pghc.early))::int
+                       from public.chain where zk_id > %s"""
             [[early]] = self.reader.rows(above, cursor.zk_id, what="count entries")
             last = self.reader.last()
             self.state = _ChainState(cursor.position, cursor.zk_id, cursor.hash, last, early)

@@ -384,10 +384,10 @@ def test_5_no_reader_sees_an_entry_before_those_it_depends_on(
         until_there(views[middle], comment)  # if it came late, the second writer would bring it, and everywhere
         reply = second.append(new_id())
         for reader in readers:
-            until(lambda r=reader: r.last() == reply)  # the reply is there, its comment is not
-            mark, rows = reader.recent(10)
-            assert (mark, rows) == (0, [])
-            assert reader.recent(10, prefix=False)[1] == [reply]
+            held = "select zk_id, node_id, hash from pghc.early"
+            until(lambda r=reader, q=held: r.rows(q) == [reply])  # the reply has arrived, its comment has not
+            assert reader.rows("select * from chain") == []
+            assert list(reader.requests()) == []
             until(lambda r=reader: is_behind(r))  # one that does not answer at once is asked again
     for reader in readers:
         assert reader.reached(reply.zk_id, 30) >= 2

@@ -20,13 +20,13 @@ def subscriber(cluster: Backend) -> Iterator[psycopg.Connection]:
         yield connection
 
 
-def arrive(subscriber: psycopg.Connection, *numbers: int) -> None:
+def arrive(subscriber: psycopg.Connection, *numbers: int, by_log: bool = False, node: str = "a-primary") -> None:
     """One transaction brings these entries. Each has ten times its number as its log position."""
+    rows = [t"insert into public.chain values ({n}, {node}, {f'hash {n}'})" for n in numbers]
+    requests = [t"insert into pghc.request values ({UUID(int=n)}, {n}, {10 * n})" for n in numbers]
     with subscriber.transaction():
-        for n in numbers:
-            subscriber.execute("insert into public.chain values (%s, 'a-primary', %s)", (n, f"hash {n}"))
-        for n in numbers:
-            subscriber.execute("insert into pghc.request values (%s, %s, %s)", (UUID(int=n), n, 10 * n))
+        for statement in requests + rows if by_log else rows + requests:
+            subscriber.execute(statement)
 
 
 def numbers_in(subscriber: psycopg.Connection, table: str) -> list[int]:
@@ -51,16 +51,36 @@ def test_the_cursor_stops_at_a_gap_until_it_is_filled(subscriber: psycopg.Connec
     assert cursor(subscriber) == (4, 40, "hash 4")
 
 
-def test_the_cursor_is_before_the_first_gap_however_entries_arrive(subscriber: psycopg.Connection) -> None:
+@pytest.mark.parametrize("by_log", [False, True])
+def test_the_cursor_is_before_the_first_gap_however_entries_arrive(
+    subscriber: psycopg.Connection, by_log: bool
+) -> None:
     chance, arrived, end = Random(1), {1}, 1
     arrive(subscriber, 1)
     for _ in range(200):
         first = max(1, end + chance.choice([-2, 1, 1, 1, 2, 4]))
         numbers = sorted(range(first, first + chance.randint(1, 5)), reverse=chance.random() < 0.2)
-        arrive(subscriber, *numbers)
+        arrive(subscriber, *numbers, by_log=by_log)
         arrived.update(numbers)
         while end + 1 in arrived:
             end += 1
         assert cursor(subscriber) == (end, 10 * end, f"hash {end}")
         assert numbers_in(subscriber, "pghc.early") == sorted(n for n in arrived if n > end)
+        assert numbers_in(subscriber, "public.chain") == sorted(n for n in arrived if n <= end or not by_log)
     assert numbers_in(subscriber, "pghc.request") == sorted(arrived)
+
+
+def test_another_row_than_the_one_that_is_held_back_is_refused(subscriber: psycopg.Connection) -> None:
+    arrive(subscriber, 2, by_log=True)
+    with pytest.raises(psycopg.errors.UniqueViolation):
+        arrive(subscriber, 2, by_log=True, node="b-primary")
+    arrive(subscriber, 1, by_log=True)
+    assert subscriber.execute("select distinct node_id from chain").fetchall() == [("a-primary",)]
+
+
+def test_a_session_returns_the_origin_that_it_has_borrowed_even_if_the_release_fails(subscriber) -> None:
+    arrive(subscriber, 2, by_log=True)
+    subscriber.execute("reset session_replication_role; insert into chain values (2, 'b-primary', '')")
+    with pytest.raises(psycopg.errors.UniqueViolation):
+        subscriber.execute("delete from pghc.early")
+    assert subscriber.execute("select pg_replication_origin_session_is_setup()").fetchone() == (False,)

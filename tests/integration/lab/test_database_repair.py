@@ -31,7 +31,7 @@ RARE = {
     "delete from pghc.cursor": "lacks the row of pghc.cursor",
     "drop schema pghc cascade": "lacks table pghc.request",
     "drop schema public cascade": "lacks table public.chain",
-    "drop function pghc.locked_top": "the dropped function pghc.locked_top",
+    "drop function pghc.locked_top": "lacks function pghc.locked_top",
     "revoke execute on all functions in schema pghc from public": "revoked the right to execute",
     "drop publication pghc": "lacks publication pghc",
     "alter publication pghc drop table chain": "in publication pghc",

@@ -620,6 +620,13 @@ def test_what_says_which_engine_is_meant_reaches_the_scripts_and_the_backend_ali
     assert not any(map(meant, HOSTILE))
 
 
+@pytest.mark.parametrize("name", ["REMOTE_CONTAINERS_IPC", "DBUS_SESSION_BUS_ADDRESS", "WSL_INTEROP", "AWS_PROFILE"])
+def test_dockers_credential_helpers_get_their_variables(name: str) -> None:
+    command = ["bash", "-c", f". {SURROUNDINGS}; printenv {name}"]
+    variables = {"PATH": os.environ["PATH"], "HOME": "/nowhere", name: "given"}
+    assert subprocess.run(command, env=variables, capture_output=True, text=True, timeout=30).stdout == "given\n"
+
+
 def test_a_region_whose_gateway_does_not_answer_holds_up_no_other_region(monkeypatch: pytest.MonkeyPatch) -> None:
     together = threading.Barrier(len(load().names))
 
