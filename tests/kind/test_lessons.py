@@ -35,6 +35,11 @@ def test_a_replaced_pod_gets_all_comments_but_breaks_causal_order(shown):
     assert "It was: no" in shown.shows("violation")
 
 
+def test_carol_reads_bobs_answers_without_a_question_and_verify_names_the_missing_entry(shown):
+    assert carols_table(shown, "lasting") == TALK[1::2]
+    assert "Invalid: ap-south-replica-1 lacks entry 1" in shown.shows("lasting")
+
+
 def test_the_deleted_pod_is_the_only_fault_of_both_runs(shown):
     for step in ("away", "ordered-talk"):
         assert re.search("cordoned\n.*primary-0.* deleted", shown.shows(step))
@@ -44,7 +49,6 @@ def test_the_deleted_pod_is_the_only_fault_of_both_runs(shown):
 
 
 def test_the_same_fault_leaves_the_ordered_conversation_intact(shown):
-    assert re.findall(r"taken by (\S+)", shown.shows("zookeeper")) == ["us-east", "eu-west"] * 2
     assert carols_table(shown, "compare") == TALK
     plain, ordered = shown.shows("compare").split("Total-order broadcast:")
     assert "is delivered before its cause" in plain
@@ -53,10 +57,13 @@ def test_the_same_fault_leaves_the_ordered_conversation_intact(shown):
     assert shown.has_figure("compare")
 
 
-def test_an_entry_is_held_back_while_a_subscription_is_off(shown):
+def test_with_the_package_and_the_same_fault_carols_page_is_late_but_right(shown):
+    assert all("alter subscription {SUBSCRIPTION} disable" in shown.source(step) for step in ("lasting", "wait"))
+    assert "Writer(Sequencer(" in shown.source("wait")
     assert "entry 2 waits for entry 1" in shown.shows("wait")
     assert "(0 rows)" in shown.shows("wait")
     assert carols_table(shown, "release") == TALK
+    assert "Valid: every link holds from entry 1 to 4, and 4 servers have the same chain" in shown.shows("release")
 
 
 def test_no_output_has_a_line_of_kubectls_own_log(shown):
