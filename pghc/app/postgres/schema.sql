@@ -208,29 +208,30 @@ end $$;
 -- the same, or the function raises unique_violation.
 create function pghc.apply(began bigint, p0 bigint, n0 bigint, p bigint, n bigint, h text,
                            zk_ids bigint[], node_ids text[], hashes text[], requests uuid[], positions bigint[])
-returns boolean language plpgsql set search_path = '' as $$
+returns boolean language plpgsql set search_path = '' set enable_seqscan = off as $$
 declare
     c pghc.cursor;
-    early bigint[];
+    early int8multirange;  -- an array would be searched from its start, for each row
 begin
     select * into c from pghc.cursor for update;
     if (c.chain, c.position, c.zk_id) <> (began, p0, n0) then
         return false;
     end if;
     with turn as (delete from pghc.early e where e.zk_id <= n returning e.zk_id)
-    select array_agg(turn.zk_id) into early from turn;
+    select range_agg(int8range(turn.zk_id, turn.zk_id + 1)) into early from turn;
     if early is not null and exists (
-        select from unnest(zk_ids, node_ids, hashes) u (zk_id, node_id, hash) join public.chain e using (zk_id)
-        where e.zk_id = any(early) and (e.node_id, e.hash) <> (u.node_id, u.hash)
+        select from unnest(zk_ids, node_ids, hashes) u (zk_id, node_id, hash)
+        where early @> u.zk_id
+          and (u.node_id, u.hash) <> (select e.node_id, e.hash from public.chain e where e.zk_id = u.zk_id)
     ) then
         raise unique_violation using message = 'another row than the log''s stands there';
     end if;
     insert into pghc.request (request_id, zk_id, position)
         select u.* from unnest(requests, zk_ids, positions) u (request_id, zk_id, position)
-        where early is null or u.zk_id <> all(early);
+        where early is null or not early @> u.zk_id;
     -- After the requests, so that another region holds these rows back if they come early
     insert into public.chain select u.* from unnest(zk_ids, node_ids, hashes) u (zk_id, node_id, hash)
-        where early is null or u.zk_id <> all(early);
+        where early is null or not early @> u.zk_id;
     c.position := p; c.zk_id := n; c.hash := h;
     perform pghc.move(c);
     return true;

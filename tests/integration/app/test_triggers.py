@@ -84,3 +84,13 @@ def test_a_session_returns_the_origin_that_it_has_borrowed_even_if_the_release_f
     with pytest.raises(psycopg.errors.UniqueViolation):
         subscriber.execute("delete from pghc.early")
     assert subscriber.execute("select pg_replication_origin_session_is_setup()").fetchone() == (False,)
+
+
+def test_applying_the_log_does_not_search_all_early_entries_for_each_row(subscriber) -> None:
+    subscriber.execute("reset session_replication_role; set statement_timeout = '30s'")  # such a search takes minutes
+    subscriber.execute("insert into pghc.early select n, n, 'a-primary', 'h' from generate_series(2, 200000, 2) n")
+    subscriber.execute("""
+        select pghc.apply(0, 0, 0, max(n), max(n), 'h', array_agg(n), array_agg('a-primary'::text),
+                          array_agg('h'::text), array_agg(gen_random_uuid()), array_agg(n))
+        from generate_series(1::bigint, 200000) n""")
+    assert subscriber.execute("select count(*), max(zk_id) from chain").fetchone() == (200_000, 200_000)
