@@ -78,6 +78,26 @@ def test_another_row_than_the_one_that_is_held_back_is_refused(subscriber: psyco
     assert subscriber.execute("select distinct node_id from chain").fetchall() == [("a-primary",)]
 
 
+def test_another_row_than_the_one_in_the_chain_is_refused(subscriber: psycopg.Connection) -> None:
+    arrive(subscriber, 1, by_log=True)
+    with pytest.raises(psycopg.errors.UniqueViolation):
+        arrive(subscriber, 1, by_log=True, node="b-primary")
+
+
+def test_a_row_that_a_local_writer_releases_is_not_replicated_again(subscriber: psycopg.Connection) -> None:
+    arrive(subscriber, 2, by_log=True)
+    subscriber.execute("reset session_replication_role; create publication entries for table chain")
+    subscriber.execute("select pg_create_logical_replication_slot('entries', 'pgoutput', temporary => true)")
+    subscriber.execute("set synchronous_commit = local")  # only the flushed log is decoded
+    subscriber.execute("select pghc.insert(1, 'a-primary', 'hash 1', gen_random_uuid(), 0)")
+    sent = subscriber.execute("""
+        select data from pg_logical_slot_get_binary_changes(
+            'entries', null, null, 'proto_version', '1', 'publication_names', 'entries', 'origin', 'none')""")
+    subscriber.execute("select pg_drop_replication_slot('entries')")
+    assert numbers_in(subscriber, "public.chain") == [1, 2]
+    assert [message[-6:] for (message,) in sent if message.startswith(b"I")] == [b"hash 1"]
+
+
 def test_a_session_returns_the_origin_that_it_has_borrowed_even_if_the_release_fails(subscriber) -> None:
     arrive(subscriber, 2, by_log=True)
     subscriber.execute("reset session_replication_role; insert into chain values (2, 'b-primary', '')")

@@ -16,8 +16,12 @@ from pghc.core import (
     approve_setup,
     change_schema,
     check_setup,
+    only_here,
+    verify,
 )
-from pghc.core.support.record import RECORD
+from pghc.core.setup.catalog import PrimaryCatalog
+from pghc.core.setup.records import new_records
+from pghc.core.support.record import RECORD, TABLE_VERSION, Tools, statement_to_begin_at
 from tests.helpers.ordered import end
 from tests.helpers.own_servers import AP, EU, US, everywhere
 from tests.helpers.waiting import until
@@ -61,6 +65,11 @@ def kinds(report):
 def run(writer, statement):
     with writer.transaction() as db:
         db.execute(statement)
+
+
+def settle(operator):
+    everywhere(operator, "select")
+    until("all have every entry", lambda: len({end(db) for db in operator.primaries.values()}) == 1)
 
 
 CHANGES = {
@@ -302,3 +311,98 @@ def test_an_approval_that_is_refused_changes_no_record(operator, app, stack):
         with pytest.raises(SetupError, match=words):
             approve_setup(given)
     assert records(operator) == before
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "alter table shirt rename to blouse",
+        "create schema attic; alter table shirt set schema attic",
+        "alter table shirt set unlogged",
+        "alter table shirt replica identity full",
+        "alter domain size drop constraint small",
+    ],
+)
+def test_a_change_that_keeps_the_columns_but_endangers_the_rows_gives_the_table_another_version(operator, change):
+    us, version = operator.primaries[US], f"select {TABLE_VERSION} from pg_class c where oid = %s"
+    with us.transaction(force_rollback=True):
+        us.execute("create domain size int constraint small check (value < 9); create table shirt (id size unique)")
+        table = us.execute("select 'shirt'::regclass::oid").fetchone()
+        before = us.execute(version, table).fetchone()
+        us.execute(change)
+        assert us.execute(version, table).fetchone() != before
+
+
+def test_a_region_on_the_same_server_is_no_second_copy_if_another_is_elsewhere(operator):
+    us, eu, ap = (PrimaryCatalog(node_id, db, (), 60) for node_id, db in operator.primaries.items())
+    eu.server = eu.server._replace(process=us.server.process)
+    assert list(new_records([us, eu, ap], Tools())[us].copies) == [link(operator, US, AP)]
+
+
+def test_primaries_whose_last_entries_differ_are_not_approved(operator):
+    settle(operator)
+    flip = "update chain set node_id = reverse(node_id) where zk_id = (select max(zk_id) from chain)"
+    only_here(operator.primaries[AP], flip)
+    try:
+        with pytest.raises(SetupError, match=r"The chain is invalid.*Make the primaries equal"):
+            approve_setup(operator.primaries)
+    finally:
+        only_here(operator.primaries[AP], flip)
+
+
+@pytest.mark.parametrize(
+    ("lacking", "unrecorded"),
+    [([AP], [US, EU, AP]), ([US, EU, AP], [AP])],
+    ids=["the first approval", "a rebuilt primary"],
+)
+def test_an_approval_does_not_take_a_lost_first_entry_for_a_trim(operator, stack, lacking, unrecorded):
+    settle(operator)
+    primaries = operator.primaries
+    first = primaries[US].execute("select zk_id, node_id, hash from chain where zk_id = 1").fetchone()
+    for node_id in lacking:
+        only_here(primaries[node_id], "delete from chain where zk_id = 1")
+        stack.callback(only_here, primaries[node_id], f"insert into chain values {first}")
+    for node_id in unrecorded:
+        primaries[node_id].execute("comment on column chain.zk_id is null")
+        stack.callback(primaries[node_id].execute, statement_to_begin_at(1))
+    approve_setup(primaries)
+    assert verify(primaries[AP]).reason.endswith("lacks entry 1")
+
+
+def test_a_subscription_that_would_pass_rows_on_stops_its_writers_and_is_not_approved(operator):
+    eu, alter = operator.primaries[EU], f"alter subscription {link(operator, US, EU)}"
+    settle(operator)
+    eu.execute(f"{alter} disable; {alter} set (origin = any)")
+    try:
+        with pytest.raises(SetupError, match="eu-west: a subscription has changed"):
+            operator.run(EU, "select", timeout=15)
+        with pytest.raises(SetupError, match=r"eu-west: its subscription .* lacks origin = none"):
+            approve_setup(operator.primaries)
+    finally:
+        eu.execute(f"{alter} set (origin = none); {alter} enable")
+
+
+def test_a_primary_refuses_if_a_region_has_confirmed_more_than_it_has_written(operator):
+    def continue_at(position):
+        eu.execute(f"alter subscription {name} disable")
+        until("the worker has ended", lambda: not eu.execute(working, [name]).rowcount, 60)
+        until("the slot is free", lambda: not us.execute(f"{slot} and active", [name]).rowcount, 60)
+        us.execute("select pg_drop_replication_slot(%s)", [name])
+        us.execute("select pg_create_logical_replication_slot(%s, 'pgoutput')", [name])
+        advance = "select pg_replication_origin_advance('pg_' || oid, %s) from pg_subscription where subname = %s"
+        eu.execute(advance, [position, name])
+        eu.execute(f"alter subscription {name} enable")
+
+    us, eu, name = operator.primaries[US], operator.primaries[EU], link(operator, US, EU)
+    working = "select from pg_stat_subscription where subname = %s and pid is not null"
+    slot = "select from pg_replication_slots where slot_name = %s"
+    settle(operator)
+    continue_at("FF/0")  # as after a restore of us-east
+    try:
+        until("it confirms", lambda: us.execute(f"{slot} and confirmed_flush_lsn = 'FF/0'", [name]).rowcount, 60)
+        with pytest.raises(SetupError, match="eu-west has received more than this server has written"):
+            approve_setup(operator.primaries)
+        with pytest.raises(SetupError, match=f"the slot {name} has changed"):
+            operator.run(US, TOUCH)
+    finally:
+        continue_at("0/0")

@@ -8,6 +8,7 @@ from pghc.app.writers.choosing import new_request_id
 from pghc.core.chain import successor
 from pghc.lab import timeline
 from pghc.lab.figures import Figures
+from tests.helpers.plain_readers import overtake
 
 
 def test_two_entries_of_one_request_are_two_writes(cluster, views):
@@ -17,6 +18,12 @@ def test_two_entries_of_one_request_are_two_writes(cluster, views):
             with Store(views[region]) as store:
                 store.insert(successor(None, store.node), request, store.cursor().chain)
     assert {each.label for each in timeline.writes(list(views.values()))} == {"1 us-east", "1 ap-south"}
+
+
+def test_an_entry_that_was_held_back_does_not_come_from_the_region_whose_entry_released_it(cluster, views):
+    overtake(cluster)
+    _, answer = timeline.writes(list(views.values()))
+    assert answer.source["ap-south"] != "us-east"
 
 
 def test_the_entries_before_an_anomaly_are_not_drawn_under_a_heading_that_says_all_is_well(cluster):

@@ -106,6 +106,16 @@ def test_entries_behind_a_gap_are_all_reported_and_a_wrong_hash_is_found_when_th
         until("the wrong hash is found", lambda: told.marks_are(700, 700) and told.verdict_is(False, 650))
 
 
+def test_an_entry_that_is_held_back_is_reported_when_it_arrives(cluster, views):
+    view, row = views["ap-south"], chain_of(2)[-1]
+    with watched(cluster) as told:
+        until("the empty chain is seen", lambda: told.marks_are(0, 0))
+        with connected(view, view.primary()) as db:
+            db.execute("insert into pghc.early select %s, position + 2, %s, %s from pghc.cursor", row)
+        until("the gap is seen", lambda: (0, 2) in {(event["w"], event["m"]) for event in told.events("at")})
+        until("the entry is reported", lambda: [event["n"] for event in told.events("row")] == [2])
+
+
 def test_a_page_that_opens_late_finds_a_fork_between_regions_that_are_far_apart(cluster, views):
     common = chain_of(5)
     insert(views["us-east"], common)
