@@ -75,7 +75,7 @@ class Figures:
         if not messages or not {self._row(known, message) for message in messages} <= known:
             raise BadInput("the servers no longer have the chain of this run", "Run it again, then draw it.")
         ends = "the row arrives"
-        if run.ordered:
+        if run.ordered and not any(each.refused for each in messages):  # a fork has no single prefix
             messages, ends = plots.shown(messages), "the region has this entry and all earlier ones"
         labels, heading = self._offending_labels_and_heading(anomaly, messages)
         return plots.spacetime(self._topology.names, messages, labels, heading, ends)
@@ -182,8 +182,9 @@ class Figures:
 
     def _row(self, known: Iterable[Row], message: Message) -> Row | None:
         """The known row with the message's number that the message's region wrote, or None."""
-        number, nodes = int(message.label.split()[0]), self._topology.region(message.origin).databases
-        return next((row for row in known if row.zk_id == number and row.node_id in nodes), None)
+        number, _, named = message.label.partition(" ")
+        nodes = self._topology.region(named or message.origin).databases
+        return next((row for row in known if row.zk_id == int(number) and row.node_id in nodes), None)
 
     def _offending_labels_and_heading(
         self, anomaly: Anomaly | None, messages: Sequence[Message]

@@ -61,13 +61,16 @@ def writes(views: Sequence[View], first: int = 1, last: int = 1 << 62) -> list[M
     with Log(views[0]) as sequencer:
         logged = sequencer.times(set(positions.values()))
     claims = Counter(row.zk_id for row in seen)
-    taken = {(row.zk_id, region) for row, regions in seen.items() for region in regions}
+    taken = {(row.zk_id, region): ms for row, regions in seen.items() for region, ms in regions.items()}
     messages = []
     for row in sorted(seen):
-        origin = origin_of.get(row.node_id, "")
-        label = str(row.zk_id) if claims[row.zk_id] == 1 else f"{row.zk_id} {origin}"
+        named = origin_of.get(row.node_id, "")
+        # Another region can make the row from the log, and the one that it names may never get it
+        origin = named if named in seen[row] else min(seen[row], key=seen[row].__getitem__)
+        label = str(row.zk_id) if claims[row.zk_id] == 1 and origin == named else f"{row.zk_id} {named or origin}"
         holders = [view.region for view in views if (row.zk_id, view.region) in taken]
-        not_here = refused(views[0].topology, origin, seen[row], holders)
+        earliest = refused(views[0].topology, origin, seen[row], holders)
+        not_here = {region: max(ms, taken[row.zk_id, region]) for region, ms in earliest.items()}  # a link was cut
         when = logged.get(positions[row])
         messages.append(Message(label, origin, seen[row], when, not_here, sources.get(row, {})))
     return messages

@@ -144,6 +144,7 @@ def shown(messages: Sequence[Message]) -> list[Message]:
         complete = {region: max(complete[region], when) for region, when in message.seen.items() if region in complete}
         written = min(message.seen.values(), default=0.0)
         seen = {region: written if message.seen[region] == written else since for region, since in complete.items()}
+        seen.setdefault(message.origin, message.seen[message.origin])
         found.append(replace(message, seen=seen))
     return found
 

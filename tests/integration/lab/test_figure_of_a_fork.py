@@ -1,5 +1,7 @@
 """The figure of a run says what its verdict says."""
 
+import time
+
 from matplotlib.text import Text
 
 from pghc import Lab
@@ -17,7 +19,20 @@ def test_two_entries_of_one_request_are_two_writes(cluster, views):
         for region in ("us-east", "ap-south"):
             with Store(views[region]) as store:
                 store.insert(successor(None, store.node), request, store.cursor().chain)
-    assert {each.label for each in timeline.writes(list(views.values()))} == {"1 us-east", "1 ap-south"}
+            time.sleep(0.2)  # longer than the link's delay
+    writes = {each.label: each for each in timeline.writes(list(views.values()))}
+    assert set(writes) == {"1 us-east", "1 ap-south"}
+    assert writes["1 us-east"].refused["ap-south"] >= writes["1 ap-south"].seen["ap-south"]
+
+
+def test_an_entry_that_its_own_region_lacks_begins_where_it_was_made(cluster, views):
+    with Lab(cluster).faults.partition("us-east", "eu-west"):
+        for region, named in (("us-east", "eu-west-primary"), ("eu-west", "us-east-primary")):
+            with Store(views[region]) as store:
+                store.insert(successor(None, named), new_request_id(), store.cursor().chain)
+    writes = timeline.writes(list(views.values()))
+    assert all(each.origin in each.seen for each in writes)
+    assert ("1 eu-west", "us-east") in {(each.label, each.origin) for each in writes}
 
 
 def test_an_entry_that_was_held_back_does_not_come_from_the_region_whose_entry_released_it(cluster, views):
