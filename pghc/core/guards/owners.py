@@ -155,7 +155,7 @@ class Owners:
         _refuse_if_lacking(entry.node_id, there, entry.zk_id, self._peers_ends[there])
 
     def refuse_if_forgotten(self, number: int) -> None:
-        """Raise `SetupError` if another primary has an entry that the own one lacks, although ZooKeeper has deleted it.
+        """Raise `SetupError` if another primary has an entry that is missing here, although ZooKeeper has deleted it.
 
         A number is forgotten only once all primaries have its entry.
         """

@@ -71,10 +71,12 @@ def check_differences(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem]:
 
 
 def accepted_rows(primary: PrimaryCatalog, table: str) -> Hashable:
-    """The definitions that decide which replicated rows a table accepts: columns, constraints and types."""
+    """The definitions that decide which replicated rows a table accepts: columns, constraints, types and its key."""
     columns = primary.columns[table]
     types = primary.types_within(column.bare_type for column in columns)
+    identity = identity_of(primary, primary.relations[table])
     return (
+        identity and tuple(identity.columns),
         frozenset((column.name, column.type, column.not_null, column.generated) for column in columns),
         frozenset((name, frozenset(each.labels), each.definition) for name, each in types.items()),
         frozenset(

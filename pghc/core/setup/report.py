@@ -22,7 +22,7 @@ class Problem(NamedTuple):
     - approval: the record of `approve_setup` is missing or out of date, or it would refuse these primaries
     - identity, chain: a primary's id, or the table ``chain`` with its key and trigger, is missing or wrong
     - entries: a primary lacks an entry that its subscriptions will never bring
-    - pooler: the connection leads to a pooler, and is no `SessionPooled`
+    - pooler: the connection leads to a pooler, and is not a `SessionPooled`
     - subscription, stopped, slot: a subscription is missing, has a wrong option, does not run, or has lost its slot
     - publication, unreplicated: a table, action, row or column does not replicate, or a local table or sequence does
     - difference: the primaries differ in tables, columns, constraints, indexes, functions, encoding or locale

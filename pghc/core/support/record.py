@@ -59,7 +59,7 @@ TABLE_VERSION = """left(encode(sha256(convert_to(concat(
     array(select (attname, atttypid, atttypmod, attnotnull, attgenerated) from pg_attribute
           where attrelid = c.oid and attnum > 0 and not attisdropped order by attnum),
     array(select oid from pg_constraint where conrelid = c.oid and contype in ('c', 'x') order by oid),
-    array(select distinct (indkey, indpred is null)::text from pg_index
+    array(select distinct (indkey, indpred is null, indisprimary, indisreplident)::text from pg_index
           where indrelid = c.oid and indisunique order by 1),
     case when exists (select from pg_attribute where attrelid = c.oid and atttypid >= 16384)
          then array(select oid || enumlabel::text from pg_enum

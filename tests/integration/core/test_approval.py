@@ -320,13 +320,16 @@ def test_an_approval_that_is_refused_changes_no_record(operator, app, stack):
         "create schema attic; alter table shirt set schema attic",
         "alter table shirt set unlogged",
         "alter table shirt replica identity full",
+        "alter table shirt replica identity using index shirt_code_key",
         "alter domain size drop constraint small",
     ],
 )
 def test_a_change_that_keeps_the_columns_but_endangers_the_rows_gives_the_table_another_version(operator, change):
     us, version = operator.primaries[US], f"select {TABLE_VERSION} from pg_class c where oid = %s"
     with us.transaction(force_rollback=True):
-        us.execute("create domain size int constraint small check (value < 9); create table shirt (id size unique)")
+        us.execute("""create domain size int constraint small check (value < 9);
+                      create table shirt (id size not null unique, code int not null unique);
+                      alter table shirt replica identity using index shirt_id_key""")
         table = us.execute("select 'shirt'::regclass::oid").fetchone()
         before = us.execute(version, table).fetchone()
         us.execute(change)
@@ -406,3 +409,12 @@ def test_a_primary_refuses_if_a_region_has_confirmed_more_than_it_has_written(op
             operator.run(US, TOUCH)
     finally:
         continue_at("0/0")
+
+
+def test_a_table_whose_replica_identity_differs_is_not_approved(operator, stack):
+    change_schema(operator.primaries, "create table badge (id int primary key, code int not null unique)")
+    stack.callback(change_schema, operator.primaries, "drop table badge")
+    operator.primaries[US].execute("alter table badge replica identity using index badge_code_key")
+    assert "replica identity of public.badge" in str(approve_setup(operator.primaries))
+    with pytest.raises(SetupError, match="badge"):
+        operator.run(US, "insert into badge values (1, 1)")
