@@ -108,10 +108,13 @@ class Explanations:
 
         rows = self.heard.known[zk_id], *rivals
         anomaly = fork(rows, "", said)
-        if common := set.intersection(*map(self._appends_with, rows)):
-            clue = f"{'both' if len(rows) == 2 else 'all'} belong to one request, {self.request(min(common))}"
-            return replace(anomaly, explanation=f"{anomaly.explanation}; {clue}")
-        return anomaly
+        common = self._appends_with(rows[0])
+        for rival in rows[1:]:
+            common &= self._appends_with(rival)
+            if not common:  # at once, because each rival costs a look at all of them
+                return anomaly
+        clue = f"{'both' if len(rows) == 2 else 'all'} belong to one request, {self.request(min(common))}"
+        return replace(anomaly, explanation=f"{anomaly.explanation}; {clue}")
 
     def _appends_with(self, row: Row) -> set[int]:
         """The appends that were acknowledged with this entry, or that a region which has it lists in its place."""
