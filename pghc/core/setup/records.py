@@ -162,7 +162,8 @@ def _copies(primary: PrimaryCatalog, readers: Readers) -> dict[str, list[str]]:
     copies |= {replica.slot: [replica.name] for replica in primary.replicas if replica.slot and replica.slot in slots}
     elsewhere = [peer for peer in readers if peer.server.process != primary.server.process]
     # A region on this server shares its disk. It counts only if there is no second server at all
-    for peer in elsewhere if elsewhere or copies else readers:
+    counted = elsewhere if elsewhere or copies else readers
+    for peer in counted:
         slot = primary.slots[readers[peer][0].slot or ""]
         names = {link.bare_name for link in readers[peer]}.union(earlier.get(slot.name, ()))
         copies[slot.name] = sorted(names) if slot.reader is None else [slot.reader]

@@ -172,7 +172,7 @@ def test_the_rivals_of_many_entries_are_found_without_a_scan_for_each(monkeypatc
     def primary(view):
         """Each region has only its own entries, and ap-south only the first."""
         numbers = range(1, 2 if view.region == AP else MANY // 2)
-        rows = [(f"{view.region} {n}", n, n, f"{view.region}-primary", "", 0, True, None) for n in numbers]
+        rows = [(n, n, f"{view.region}-primary", "", 0, True, None) for n in numbers]
         return MagicMock(**{"__enter__.return_value.rows.return_value": rows})
 
     monkeypatch.setattr(timeline, "Primary", primary)

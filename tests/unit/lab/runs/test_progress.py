@@ -202,7 +202,7 @@ def test_the_figure_of_appends_has_a_panel_per_run_and_says_which_stalled():
     assert plot.heading == ("Mine stalled; causal made appends after the last fault; the progress of short is unknown")
     assert "us has been silent since 1.5 s" in plot.alt
     assert "cut from us to eu at 2.0 s" in plot.alt
-    assert [line.get_ydata()[-1] for line in plot.axes[1].lines] == [3, 3, 20]  # us, its cross, and eu
+    assert [line.get_ydata()[-1] for line in plot.axes[1].lines] == [3, 3, 20, 11]  # us, its cross, eu, its dot
     assert [axes.lines[1].get_color() for axes in plot.axes[1:]] == [RED, GREY]
 
 
