@@ -99,6 +99,10 @@ def test_a_write_that_is_cut_short_may_have_happened(
         store.apply(start, after(start, row), [row], [(new_id(), 1, start.position + 1)], 0.5)
 
 
+def held_back(store):
+    return store.rows("select zk_id, node_id, hash from pghc.early order by zk_id")
+
+
 @pytest.mark.parametrize("how", ["apply", "applier"])
 def test_another_row_than_the_logs_that_came_early_is_refused(
     cluster: Backend, views: dict[str, View], stack: ExitStack, how: str
@@ -111,13 +115,13 @@ def test_another_row_than_the_logs_that_came_early_is_refused(
         assert put(us, start, one, first)
         until(lambda: eu.cursor() == after(start, one))
         assert put(eu, after(start, one), other, second)
-        until(lambda: ap.last() == other)  # before its turn: the first is not there
+        until(lambda: held_back(ap) == [other])  # before its turn: the first is not there
         new = after(after(start, one), right)
         requests = [(first, 1, new.position - 1), (new_id(), 2, new.position)]
         target = until_applier(ap) if how == "applier" else ap
         with pytest.raises(Conflict, match="another row"):
             target.apply(start, new, [one, right], requests)
-        assert (ap.cursor(), ap.last()) == (start, other)
+        assert (ap.cursor(), ap.last(), held_back(ap)) == (start, None, [other])
         requests[1] = (second, 2, new.position)
         assert target.apply(start, after(after(start, one), other), [one, other], requests), "the log's own is taken"
         assert list(ap.chain()) == [one, other]
@@ -137,7 +141,7 @@ def test_who_missed_that_a_request_was_settled_before_takes_no_entry_of_another_
         assert put(us, start, one, first)
         until(lambda: eu.cursor() == after(start, one))
         assert put(eu, after(start, one), two, second)
-        until(lambda: ap.last() == two)
+        until(lambda: held_back(ap) == [two])
         applier, end = until_applier(ap), after(after(start, one), two)
         with pytest.raises(Conflict, match="another request"):
             applier.apply(start, end, [one, two], [(first, 1, end.position - 1), (new_id(), 2, end.position)])
@@ -156,7 +160,7 @@ def test_a_request_is_known_when_it_is_its_entrys_turn_and_not_before(
         assert put(us, start, one, new_id())
         until(lambda: eu.cursor() == after(start, one))
         assert put(eu, after(start, one), successor(one, eu.node), request)
-        until(lambda: ap.last() is not None)
+        until(lambda: bool(held_back(ap)))
         assert ap.known([request]) == (start, {})
     until(lambda: request in ap.known([request])[1])
 
@@ -173,7 +177,7 @@ def test_who_fills_a_gap_goes_on_over_what_came_before_its_turn(
         assert put(us, start, one, request)
         until(lambda: eu.cursor() == after(start, one))
         assert put(eu, after(start, one), two, new_id())
-        until(lambda: ap.last() == two)
+        until(lambda: held_back(ap) == [two])
         target = until_applier(ap) if how == "applier" else ap
         assert target.apply(start, after(start, one), [one], [(request, 1, start.position + 1)])
         if how == "applier":
