@@ -62,13 +62,13 @@ def test_a_dump_with_rows_owners_and_its_own_database_loads_and_replicates(clust
             admin.execute(
                 "alter table shop.book owner to replicator; grant select on shop.author to replicator, public"
             )
-            admin.execute("truncate chain")
         at = original.conninfo(US, admin=True)
         program = find_tools(print).postgres / "pg_dump"
         command = [
             program,
             "--create",
             "--clean",
+            "--exclude-table-data=chain",
             "-h",
             at["host"],
             "-p",
