@@ -42,7 +42,7 @@ def test_a_replica_shows_a_comment_before_its_post(lab):
 
 def test_a_new_random_column_is_equal_in_all_regions(lab):
     with lab.database("create table account (id int primary key); insert into account values (1)") as db:
-        play("database.md", "db.alter", {"db": db})
+        play("database.md", "gen_random_uuid", {"db": db})
         assert len({db[region].execute("select token from account").fetchone() for region in db.regions}) == 1
 
 
