@@ -31,7 +31,7 @@ def holds(rows):
 
 @contextmanager
 def polling(backend, pause=0.03):
-    """Gives the ``count`` of the reads so far, and those that were ``wrong``."""
+    """Gives the ``count`` of the reads so far, and a list of the ``wrong`` reads."""
     reads, ended = SimpleNamespace(count=0, wrong=[]), threading.Event()
 
     def poll(region, node):

@@ -28,7 +28,7 @@ class SequenceCopy(NamedTuple):
     taken: bool  # a row has one of its future values
 
     def values(self, *, from_start: bool = False) -> Values:
-        """The values that it can still give out. ``from_start``: also those that a restart would bring back."""
+        """The values that the sequence can still give out. With ``from_start``, as after a restart."""
         sequence, step = self.sequence, abs(self.sequence.step)
         if sequence.cycle:
             return Values(sequence.minimum, sequence.maximum, 1, 0)

@@ -127,7 +127,7 @@ def report_lost_entries(primaries: Sequence[PrimaryCatalog]) -> Iterator[Problem
 
 
 def report_missing_entries(primaries: Sequence[PrimaryCatalog], seconds: float | None = None) -> Iterator[Problem]:
-    """Wait until all have the newest entry, and report those that do not. ``seconds``: by default, their timeout."""
+    """Report each primary that still lacks the newest entry after ``seconds``, by default its timeout."""
     deadline = time.monotonic() + (primaries[0].timeout if seconds is None else seconds)
     ends = {primary: end for primary in primaries if (end := last_entry(primary)) is not None}
     newest = max(ends.values(), default=0)

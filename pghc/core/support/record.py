@@ -1,4 +1,4 @@
-"""What `approve_setup` records on a primary, and the SQL that reads the same facts again.
+"""The record that `approve_setup` leaves on a primary, and the SQL that reads the same facts again.
 
 The record is a comment on a column of ``chain``, because no publication sends a comment. A replica or a dump inherits
 it, but is another server.

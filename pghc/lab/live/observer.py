@@ -70,8 +70,8 @@ _MARK = f"""
         from (select zk_id, row_number() over (order by zk_id rows unbounded preceding) as n
               from public.chain where zk_id > c.known) e
         where e.zk_id <> c.known + e.n or e.n > {LINKS // 4} limit 1) gap on true"""  # noqa: S608  # only a constant
-#: The entries that have arrived, also those that are held back. A later transaction moves these into the chain, so only
-#: their request tells how they came.
+#: The entries that have arrived. A later transaction moves a held-back entry into the chain, so only
+#: its request tells how it came.
 _ROWS = f"""
     select e.zk_id, e.node_id, e.hash, 1000 * extract(epoch from pg_xact_commit_timestamp(coalesce(r.x, e.x)))::float,
            coalesce((pg_xact_commit_timestamp_origin(coalesce(r.x, e.x))).roident, 0)::int, r.request_id, r.position,
