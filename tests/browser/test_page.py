@@ -394,7 +394,8 @@ def test_rare_states_have_their_sentences(chromium: Browser, tmp_path: Path) -> 
         put(k="run", s="running", w="locked", c=1, ok=3)
         for region in ("us-east", "eu-west", "ap-south"):
             report = {"v": region, "ok": 1, "refused": 0, "unknown": 0, "waiting": [9000], "traces": []}
-            put(k="clients", t=1000 * time.time() - 9000, e="entry 4 was claimed but has not arrived", **report)
+            for earlier in (9000, 0):
+                put(k="clients", t=1000 * time.time() - earlier, e="entry 4 was claimed but has not arrived", **report)
         expect(headline).to_have_text("All servers answer, but no append succeeds")
         expect(part(page, "why")).to_have_text("The latest error: entry 4 was claimed but has not arrived.")
         put(k="up", v="us-east-replica-1", s="paused", d="")
@@ -418,8 +419,10 @@ def test_a_region_that_is_behind_or_stalls_and_a_silent_server_are_not_green(chr
         put(k="at", v="ap-south-primary", w=300, m=300, c=-1)
         expect(part(page, "story")).to_have_class("story good")
         report = {"ok": 1, "refused": 0, "unknown": 0, "e": "", "traces": []}
-        put(k="clients", t=earlier, v="ap-south", waiting=[9000], **report)
-        put(k="clients", v="us-east", waiting=[], **report)
+        for region in REGIONS:
+            put(k="clients", t=earlier, v=region, waiting=[], **report)
+        expect(part(page, "story")).to_have_class("story good")
+        put(k="clients", v="ap-south", waiting=[9000], **report)  # late reports of the others prove no stall
         expect(headline).to_have_text("Appends stall in ap-south")
         page.route("**/news*", lambda _request: None)  # never answered
         expect(headline).to_have_text("This picture is not up to date")

@@ -1,8 +1,24 @@
 """A second click on a button of the live page, also in another tab, does no harm and shows no error."""
 
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from tests.helpers.browsing import done, looking, part
+from pghc.cluster.embedded.backend import Embedded
+from pghc.lab.live import show
+from tests.helpers.browsing import Address, done, looking, part, serving
+from tests.helpers.clusters import begun
+
+
+@pytest.fixture
+def address(chromium: Browser, cluster: Embedded) -> Iterator[Address]:
+    """The clients pause between appends, which leaves a busy machine time to draw two tabs."""
+    begun(cluster)
+    with closing(show.watch(cluster)) as shown, serving(shown) as at:
+        shown.control.think_seconds = 0.2
+        yield at
 
 
 def click_twice(button: Locator) -> None:

@@ -131,7 +131,8 @@ function clientsAt(seen, time, run) {
     if (longest >= RECENT_MS && !status) status = "waited";
     if (gain("unknown")) status = "unknown";
     if (gain("refused")) status = "refused";
-    const stalled = report(region, time - STALLED_MS)?.acknowledged === now.acknowledged;
+    // By the report's own time, because on a busy machine newer reports may be on their way
+    const stalled = report(region, now.time - STALLED_MS)?.acknowledged === now.acknowledged;
     const waiting = now.waiting.filter((age) => age >= RECENT_MS);
     return [{ ...now, waiting, longest, status, stalled }];
   });
