@@ -36,6 +36,7 @@ from pghc.cluster.connections import Connection
 from pghc.cluster.databases import arrival, lifecycle
 from pghc.cluster.databases.arrival import Arrival
 from pghc.cluster.databases.contents import other_differences, table_rows
+from pghc.cluster.faults import recent
 from pghc.cluster.interface import Backend
 from pghc.cluster.replication_sql import enable_subscription
 from pghc.core import BatchWriter, Sequencer, Writer
@@ -237,10 +238,11 @@ class Database:
             for link in links:
                 stack.enter_context(self._held(*link))
             begin_ms = 1000 * time.time()
+            name = f"held: from {source or 'all regions'} to {target or 'all regions'}"
+            stack.enter_context(recent.noting(name))
             try:
                 yield
             finally:
-                name = f"held: from {source or 'all regions'} to {target or 'all regions'}"
                 self.past_holds.append(PastHold(name, links, begin_ms, 1000 * time.time()))
 
     @waiting_for("the rows to arrive in all regions")

@@ -1,8 +1,9 @@
-"""`decide` and its result `Kept`: the verdict on a reader's operations, with a table, a graph and a figure."""
+"""`decide` and its results `Kept` and `Isolation`: verdicts on a reader's calls, with tables, graphs and figures."""
 
 from __future__ import annotations  # networkx's graphs are generic only in its stubs
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import Any, Literal, overload
 
 lazy import networkx as nx
 lazy import pandas as pd
@@ -11,23 +12,81 @@ from pghc.lab.consistency.checker import promises_of
 from pghc.lab.consistency.lists_and_sets import GUARANTEES
 from pghc.lab.consistency.operations import Kind, Operation, Value
 from pghc.lab.consistency.verdict import Promises
+from pghc.lab.isolation.checker import levels_of
+from pghc.lab.isolation.transactions import Transaction
+from pghc.lab.isolation.verdict import Levels
 from pghc.lab.notebook.import_errors import needs_lab
 lazy from pghc.lab.consistency.exports import graph, table
-lazy from pghc.lab.plots import Plot
+lazy from pghc.lab.isolation import exports
+lazy from pghc.lab.plots import Plot, timelines, violations
 lazy from pghc.lab.plots.judged_calls import calls
 
 
-def decide(operations: Iterable[Operation], kind: Kind = "list", *, initial: Value | None = None) -> Kept:
-    """Which consistency models and session guarantees these operations on one object keep, as a `Kept`.
+@overload
+def decide(operations: Iterable[Operation], kind: Kind = "list", *, initial: Value | None = None) -> Kept: ...
+@overload
+def decide(
+    operations: Iterable[Transaction], kind: Literal["transactions"], *, initial: Mapping[Any, Any] | None = None
+) -> Isolation: ...
+def decide(
+    operations: Iterable[Any], kind: Kind | Literal["transactions"] = "list", *, initial: Any = None
+) -> Kept | Isolation:
+    """Which consistency models operations on one object keep, or which isolation levels transactions keep.
 
-    The models are "linearizable", "sequentially consistent" and "causal". ``kind`` is "list" if the order of a read's
-    values counts, "set" if it does not, and "register" if a write replaces the value. The object begins empty, or a
-    register with the value ``initial``. Only a register may repeat a value, and only then can a model be unknown.
+    For one object, the result is a `Kept`. The models are "linearizable", "sequentially consistent" and "causal".
+    ``kind`` is "list" if the order of a read's values counts, "set" if it does not, and "register" if a write replaces
+    the value. The object begins empty, or a register with the value ``initial``. Only a register may repeat a value,
+    and only then can a model be unknown.
+
+    With the kind "transactions", give each as a `Transaction`, and the first values by key as ``initial``. The result
+    is an `Isolation`. A read of a value that no transaction wrote, or that ignores the reader's own write, is refused.
 
     Raises `BadInput` for a history that is empty, has a malformed operation, or has a process with two operations in
-    flight. The limits are 50,000 operations, and 25 million values in all reads together.
+    flight. The limits are 50,000 operations, and 25 million values in all reads together. Transactions may have a
+    million steps together, and with those that have failed, there may be 500,000.
     """
+    if kind == "transactions":
+        return Isolation(**vars(levels_of(operations, initial)))
     return Kept(**vars(promises_of(operations, kind, initial)))
+
+
+class Isolation(Levels):
+    """Which isolation levels a history of transactions kept. It is true only if it is strictly serializable.
+
+    ``levels`` has True, False or None for each of "strictly serializable", "serializable in each client's order",
+    "serializable", "snapshot isolation" and "read committed". ``why_no_more`` has the few transactions that break the
+    weakest of the broken levels, or is None. ``transactions`` are in the order in which they began, and T7 is the one
+    with the index 7.
+
+    The verdict is on this history, and not on the server's setting. Without one of the first two levels, a read may be
+    arbitrarily old. No level is unknown if each key is read before it is written, and never gets a value twice. A
+    repeated value can also hide an anomaly, so give a balance a stamp that is new in each write: ``(balance, stamp)``.
+    """
+
+    @needs_lab("Isolation.table")
+    def table(self) -> pd.DataFrame:
+        """One row per transaction, with its steps, times and outcome, and whether it violates or has lost a write."""
+        return exports.table(self)
+
+    @needs_lab("Isolation.graph")
+    def graph(self, *, real_time: bool = False) -> nx.MultiDiGraph[int]:
+        """The dependencies between the transactions, which are numbered as in `table`. A cycle is a violation.
+
+        An edge's key says why its source must come first: "wr" (the target has read its write), "ww" (the target has
+        replaced its write), "rw" (the source has missed the target's write), "process", and on request "real time".
+        Its attribute ``item`` is the key that was read or written. A value with several possible writers gives no edge.
+        """
+        return exports.graph(self, with_real_time=real_time)
+
+    @needs_lab("Isolation.plot")
+    def plot(self) -> Plot:
+        """The transactions of `why_no_more` with their cycle, keys and values. Without a violation, the `timeline`."""
+        return violations.cycle(self) if self.why_no_more else self.timeline()
+
+    @needs_lab("Isolation.timeline")
+    def timeline(self) -> Plot:
+        """The whole history in real time, like `Kept.timeline`."""
+        return timelines.of_transactions(self)
 
 
 class Kept(Promises):
@@ -35,12 +94,15 @@ class Kept(Promises):
 
     ``operations``: ordered by invocation. ``broken``: a contradiction for each promise that was not kept. ``bound``:
     how often each session guarantee applied. If this is 0, the guarantee was kept trivially. ``unknown``: the models
-    for which the search gave up. ``failures``: the errors that a `History` has recorded.
+    for which the search gave up. ``failures``: the errors that a `History` has recorded. ``lost_writes``: the
+    operations that a final read lacks.
+
+    Each write is judged as unconditional, so "linearizable" says nothing about a compare-and-set or about isolation.
     """
 
     @needs_lab("Kept.table")
     def table(self) -> pd.DataFrame:
-        """One row per operation, with its times in ms, its outcome, and whether it is part of `why_no_more`.
+        """One row per operation, with its times in ms, its outcome, and whether it violates or is lost.
 
         The index is the place in ``operations``. The failures that were not judged come last.
         """
@@ -61,7 +123,17 @@ class Kept(Promises):
         """The history as a figure. A long one is cut down to the operations of `why_no_more`."""
         return calls({f"The {self.kind}": self}, self._heading())
 
+    @needs_lab("Kept.timeline")
+    def timeline(self) -> Plot:
+        """The whole history in real time, with marks for failed, unanswered and lost calls.
+
+        It shades the faults and holds that this program had open while a `History` recorded. It shows 100 processes.
+        """
+        return timelines.of_operations(self, self._heading())
+
     def _heading(self) -> str:
+        if self.lost:
+            return self.summary[0].upper() + self.summary[1:]
         why = self.why_no_more
         if why is None:
             return (

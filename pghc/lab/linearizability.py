@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 from pghc.errors import BadInput
 from pghc.lab.consistency.checker import minimal
 from pghc.lab.consistency.operations import Operation, is_time, remedy_for
-from pghc.lab.consistency.registers import Register, Undecided
+from pghc.lab.consistency.registers import Register
+from pghc.lab.consistency.search import Undecided
 
 MOST_CALLS = 500
 

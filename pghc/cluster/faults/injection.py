@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from pghc.cluster.faults import ownership
+from pghc.cluster.faults import ownership, recent
 from pghc.cluster.faults.actions import act, require_ability
 from pghc.cluster.faults.ledger import Ledger, Opener, OpenFault
 from pghc.cluster.interface import Backend, Status
@@ -83,7 +83,8 @@ class Faults:
     @contextmanager
     def promote(self, region: str) -> Iterator[None]:
         """Promote a replica. It remains the region's primary."""
-        act(self._backend, "promote", region)
+        with recent.noting(f"promote {region}"):
+            act(self._backend, "promote", region)
         yield
 
     def restart(self, node: str) -> None:
@@ -143,7 +144,7 @@ class Faults:
 
     @contextmanager
     def _in_force(self, fault: OpenFault) -> Iterator[None]:
-        with ownership.in_force(self._backend, fault, self._on_healed, PERSIST):
+        with recent.noting(str(fault)), ownership.in_force(self._backend, fault, self._on_healed, PERSIST):
             yield
 
     def _on_healed(self, fault: OpenFault) -> None:

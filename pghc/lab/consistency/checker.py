@@ -3,14 +3,17 @@
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from itertools import chain
 
 from pghc.lab.consistency import explanations
+from pghc.lab.consistency.final_reads import lost_writes
 from pghc.lab.consistency.lists_and_sets import GUARANTEES, Collection
 from pghc.lab.consistency.operations import Kind, Operation, Value, checked, span
 from pghc.lab.consistency.orders import MODELS, Model
-from pghc.lab.consistency.registers import Register, Undecided
+from pghc.lab.consistency.registers import Register
+from pghc.lab.consistency.search import Undecided
 from pghc.lab.consistency.verdict import Contradiction, Promises
 
 #: Each needed suspect costs a search through all. `minimal` finds at least this many, and more among few suspects.
@@ -43,6 +46,24 @@ def promises_of(operations: Iterable[Operation], kind: Kind, initial: Value | No
         unknown=tuple(model for model in answers if model not in broken),
         kind=kind,
         initial=initial,
+    )
+
+
+def with_final_reads[P: Promises](kept: P, finals: Sequence[Operation]) -> P:
+    """The same verdict, told which reads are final. One that lacks a write is then not merely stale."""
+    if not finals:
+        return kept
+    loss, lacking = lost_writes(kept.operations, finals, kept.kind)
+    broken = dict(kept.broken)
+    if lacking:
+        write = min(lacking, key=span)
+        broken["linearizable"] = explanations.of_loss(write, lacking[write])
+    return replace(
+        kept,
+        broken=broken,
+        loss=loss,
+        lost_writes=frozenset(lacking),
+        unknown=tuple(model for model in kept.unknown if model not in broken),
     )
 
 

@@ -5,9 +5,7 @@ from collections.abc import Container, Sequence
 from pghc.lab.consistency.lists_and_sets import Guarantee, Lapse
 from pghc.lab.consistency.operations import PAST_TENSE, Kind, Operation, Value, told_about
 from pghc.lab.consistency.orders import Model
-from pghc.lab.consistency.verdict import Contradiction
-
-MOST_OPERATIONS_TOLD = 8
+from pghc.lab.consistency.verdict import Contradiction, telling
 
 _NO_ORDER = {
     "linearizable": "no order that keeps real time explains this",
@@ -28,20 +26,29 @@ def of_model(
     """The contradiction of ``those`` to the model. ``needs_order``: as a set, this list would not violate it."""
     reason = _NO_ORDER[model]
     anomaly = ""
+    shown = telling(those)
     if unwritten := [value for value in values if value not in written]:
         anomaly = "unwritten value"
         reason = f"{unwritten[0]!r} was never written, unless before the history began or by a write that failed"
+        if kind == "register":
+            reason += ". Give a first value as `initial`"
     elif needs_order:
         reason += ". If the order of a read's values means nothing, as with `order by id`, judge them as a set"
     elif kind != "register" and _is_long_fork(those):
         anomaly = "long fork"
         reason = "each read shows a write that the other lacks, which is a long fork"
-    elif _is_stale_read(those, kind):
+    elif _is_stale_read(shown if model == "linearizable" else those, kind):
         anomaly = "stale read"
-    told = [_sentence(each, values) for each in those[-MOST_OPERATIONS_TOLD:]]
+    told = [_sentence(each, values) for each in shown]
     if len(those) > len(told):
-        told.insert(0, f"{len(those) - len(told):,} earlier operations")
+        told.append(f"{len(those) - len(told):,} more operations")
     return Contradiction(model, tuple(those), f"{'; '.join(told)}: {reason}", tuple(values), anomaly)
+
+
+def of_loss(write: Operation, final: Operation) -> Contradiction:
+    """A final read that lacks an acknowledged write."""
+    text = f"{write}; {_sentence(final, write.values)} in a final read"
+    return Contradiction("linearizable", (write, final), text, write.values, "lost write")
 
 
 def _is_long_fork(those: Sequence[Operation]) -> bool:

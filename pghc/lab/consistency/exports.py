@@ -4,7 +4,7 @@ from __future__ import annotations  # networkx's graphs are generic only in its 
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice, pairwise
 
 import networkx as nx
@@ -42,9 +42,10 @@ def table(kept: Promises) -> pd.DataFrame:
                 "outcome": failure.outcome if failure else outcome,
                 "error": failure.error if failure else "",
                 "violates": each in wrong,
+                "lost": each in kept.lost_writes,
             }
         )
-    types = {"invoked_ms": float, "answered_ms": float, "outcome": str, "error": str, "violates": bool}
+    types = {"invoked_ms": float, "answered_ms": float, "outcome": str, "error": str, "violates": bool, "lost": bool}
     return pd.DataFrame(rows, columns=["process", "op", "written", "returned", *types], dtype=object).astype(types)
 
 
@@ -56,14 +57,19 @@ def graph(kept: Promises, *, with_real_time: bool) -> nx.MultiDiGraph[int]:
         ((*edge, "real time") for edge in (real_time(operations, everything) if with_real_time else ())),
         _of_register(kept) if kept.kind == "register" else _of_collection(kept),
     )
+    result: nx.MultiDiGraph[int] = nx.MultiDiGraph()
+    result.add_nodes_from((n, {"label": str(each), "operation": each}) for n, each in enumerate(operations))
+    for source, target, why in limited(edges):
+        result.add_edge(source, target, why)
+    return result
+
+
+def limited[E](edges: Iterable[E]) -> list[E]:
+    """The edges of a graph. Raises `BadInput` if they are too many."""
     found = list(islice(edges, MOST_EDGES + 1))
     if len(found) > MOST_EDGES:
         raise BadInput(f"the graph has more than {MOST_EDGES:,} edges", "Record a shorter history, or fewer processes.")
-    result: nx.MultiDiGraph[int] = nx.MultiDiGraph()
-    result.add_nodes_from((n, {"label": str(each), "operation": each}) for n, each in enumerate(operations))
-    for source, target, why in found:
-        result.add_edge(source, target, why)
-    return result
+    return found
 
 
 def _of_collection(kept: Promises) -> Iterator[Dependency]:

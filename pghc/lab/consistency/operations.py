@@ -2,16 +2,17 @@
 
 import sys
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from itertools import chain, islice
 from numbers import Real
 from typing import Any, Literal, NamedTuple
 
 from pghc.errors import BadInput
+from pghc.lab.consistency.values import are_single, as_text
 
 Kind = Literal["list", "set", "register"]
 Op = Literal["append", "add", "write", "read"]
-Value = str | int
+Value = Hashable
 
 #: What a write is called, by the kind of the object.
 WRITE: dict[Kind, Op] = {"list": "append", "set": "add", "register": "write"}
@@ -19,6 +20,7 @@ PAST_TENSE = {"append": "appended", "add": "added", "write": "wrote", "read": "r
 
 MOST_OPERATIONS = 50_000
 MOST_VALUES = 25_000_000  # that all reads return together
+MOST_UNWRITTEN = 1000  # different values that reads return, and no write has
 MOST_VALUES_TOLD = 8
 
 
@@ -26,8 +28,8 @@ class Operation(NamedTuple):
     """A request of one process and its answer. ``invoked`` and ``answered`` are nanoseconds of one clock.
 
     ``op``: "read", or else "append" for a list, "add" for a set, and "write" for a register.
-    ``values``: the written value, or all values that a read returned. A value is a string or an integer. A read of a
-    list must have them in the order in which the server has appended them. In a set, their order does not matter.
+    ``values``: the written value, or all values that a read returned. A value is a single one, such as a string, a
+    number, bytes or a UUID. A read of a list must have them in the order in which the server has appended them.
     If the client never learned the outcome of a write, ``answered`` is ``None``.
     """
 
@@ -85,18 +87,32 @@ def is_time(value: Any) -> bool:
 
 
 def are_names(values: Iterable[object]) -> bool:
-    """Whether all values are strings or integers. A boolean is neither, because `True` would equal 1."""
+    """Whether all are strings or integers, and so can name a process."""
     return all(issubclass(each, str | int) and each is not bool for each in set(map(type, values)))
 
 
 def check_object(kind: object, initial: object) -> None:
     """Raise `BadInput` unless these describe an object whose histories can be judged."""
+    if isinstance(kind, Mapping):
+        raise BadInput("the first values need their keyword", "Write `initial={...}`.")
     if kind not in tuple(WRITE):
-        raise BadInput(f"{kind!r} is not a kind of object", 'Use "list", "set" or "register".')
+        raise BadInput(f"{kind!r} is not a kind of object", 'Use "list", "set", "register" or "transactions".')
     if initial is not None and kind != "register":
         raise BadInput(f"a {kind} has no initial value", "Begin with an empty one, or read only the new rows.")
-    if initial is not None and not are_names([initial]):
-        raise BadInput(f"a register cannot hold {initial!r}", "Use a string or an integer.")
+    if initial is not None and not are_single([initial]):
+        raise BadInput(f"a register cannot hold {initial!r}", "Use a single value, such as a string or a number.")
+
+
+def history_is_full(most: int, things: str) -> BadInput:
+    remedy = "Record several shorter ones. A `History` can still judge what it has."
+    return BadInput(f"a history cannot have more than {most:,} {things}", remedy)
+
+
+def check_unwritten(values: Collection[Value]) -> None:
+    """Raise `BadInput` if reads have returned so many values without a write that the object cannot have been empty."""
+    if len(values) > MOST_UNWRITTEN:
+        what = f"{len(values):,} values were read, but never written, such as {next(iter(values))!r:.100}"
+        raise BadInput(what, "Begin with an empty table, or read only the new rows.")
 
 
 def checked(operations: Iterable[Operation], kind: Kind, initial: Value | None) -> tuple[Operation, ...]:
@@ -108,14 +124,14 @@ def checked(operations: Iterable[Operation], kind: Kind, initial: Value | None) 
     if not given:
         raise BadInput("the history has no operation", "Give at least one. A generator can be read only once.")
     if len(given) > MOST_OPERATIONS:
-        raise BadInput(f"the history has more than {MOST_OPERATIONS:,} operations", "Record several shorter ones.")
+        raise history_is_full(MOST_OPERATIONS, "operations")
     count = 0
     for each in given:
         if remedy := remedy_for(each, kind):
             raise BadInput(f"{each!r:.200} cannot be judged", remedy)
-        count += len(each.values)
+        count += len(each.values) if each.op == "read" else 0
         if count > MOST_VALUES:
-            raise BadInput(f"the reads return more than {MOST_VALUES:,} values", "Record several shorter histories.")
+            raise history_is_full(MOST_VALUES, "values")
     found = tuple(sorted((each._replace(values=tuple(each.values)) for each in given), key=span))
     _check_values(found, kind, initial)
     _check_processes(found)
@@ -125,7 +141,7 @@ def checked(operations: Iterable[Operation], kind: Kind, initial: Value | None) 
 def remedy_for(operation: object, kind: Kind) -> str:
     """How to correct a malformed operation. Empty for any other."""
     if not isinstance(operation, Operation):
-        return "Give each as Operation(process, op, values, invoked, answered)."
+        return 'Give each as Operation(process, op, values, invoked, answered), or pass "transactions" as the kind.'
     fields: Sequence[Any] = operation  # a user's, of any type
     process, op, values, invoked, answered = fields
     if not are_names([process]):
@@ -134,8 +150,8 @@ def remedy_for(operation: object, kind: Kind) -> str:
         others = "".join(f' For a {other}, pass "{other}" as the kind.' for other in WRITE if op == WRITE[other])
         return f'Its op must be "{WRITE[kind]}" or "read", because the object is a {kind}.{others}'
     is_ordered = isinstance(values, tuple | list)
-    if not (is_ordered or (kind == "set" and isinstance(values, set | frozenset))) or not are_names(values):
-        return 'Give its values as a tuple of strings or integers, such as ("a",). Convert NumPy\'s with int().'
+    if not (is_ordered or (kind == "set" and isinstance(values, set | frozenset))) or not are_single(values):
+        return 'Give its values as a tuple, such as ("a",). Each is a single value, and not None, NaN or a row.'
     if op != "read" and len(values) != 1:
         return "A write has exactly one value."
     if kind == "register" and len(values) > 1:
@@ -156,10 +172,12 @@ def _check_values(operations: Sequence[Operation], kind: Kind, initial: Value | 
         remedy = "Use a new value for each write, or record a write with all its retries as one operation."
         raise BadInput(f"{_words(twice)} was {PAST_TENSE[WRITE[kind]]} twice", remedy)
     possible = {*written} if initial is None else {*written, initial}
-    by_text = {str(value): value for value in possible}
-    for value in set(chain.from_iterable(each.values for each in operations)) - possible:
-        if str(value) in by_text:
-            what = f"a read returned {value!r}, but the written value is {by_text[str(value)]!r}"
+    unwritten = set(chain.from_iterable(each.values for each in operations)) - possible
+    check_unwritten(unwritten)
+    by_text = {as_text(value): value for value in possible} if unwritten else {}
+    for value in unwritten:
+        if as_text(value) in by_text:
+            what = f"a read returned {value!r}, but the written value is {by_text[as_text(value)]!r}"
             raise BadInput(what, "Give writes and reads the same type.")
 
 

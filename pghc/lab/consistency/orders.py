@@ -4,26 +4,34 @@
 """
 
 import math
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Literal
+from itertools import pairwise
+from typing import Literal, Protocol
 
 from pghc.lab.consistency.operations import Operation
+from pghc.lab.consistency.search import Edge
 
 Model = Literal["linearizable", "sequentially consistent", "causal"]
-Edge = tuple[int, int]
 
 #: The strongest first.
 MODELS: tuple[Model, ...] = ("linearizable", "sequentially consistent", "causal")
 
 
-def demanded(model: Model, operations: Sequence[Operation], part: Sequence[int]) -> Iterator[Edge]:
-    """The edges that the single order of a linearizable or sequentially consistent history must keep."""
-    return real_time(operations, part) if model == "linearizable" else process_order(operations, part)
+class Timed(Protocol):
+    """An operation or a transaction."""
+
+    @property
+    def process(self) -> str: ...
+    @property
+    def invoked(self) -> int: ...
+    @property
+    def answered(self) -> int | None: ...
 
 
 def allows(model: Model, operations: Sequence[Operation], part: Sequence[int], place: Mapping[int, float]) -> bool:
-    """Whether no `demanded` edge leads to an earlier place. The edges of real time can be too many to list."""
+    """Whether no edge of the model leads to an earlier place. The edges of real time can be too many to list."""
     if model == "linearizable":
         latest = -math.inf  # the last place of an answered operation
         for _, event, n in _events(operations, part):
@@ -35,11 +43,11 @@ def allows(model: Model, operations: Sequence[Operation], part: Sequence[int], p
 
 
 def within_processes(model: Model, operations: Sequence[Operation], part: Sequence[int]) -> Iterator[Edge]:
-    """Those `demanded` edges that the times alone do not give."""
+    """Those edges of the model that the times alone do not give."""
     return _touching(operations, part) if model == "linearizable" else process_order(operations, part)
 
 
-def process_order(operations: Sequence[Operation], part: Iterable[int]) -> Iterator[Edge]:
+def process_order(operations: Sequence[Timed], part: Iterable[int]) -> Iterator[Edge]:
     """An edge to each operation from the last one of its process that was answered."""
     last: dict[str, int] = {}
     for n in part:
@@ -61,6 +69,20 @@ def real_time(operations: Sequence[Operation], part: Sequence[int]) -> Iterator[
             direct[n] = newest
             yield from ((earlier, n) for earlier in newest)
     yield from _touching(operations, part)
+
+
+def moments(operations: Sequence[Timed], part: Sequence[int]) -> Iterator[Edge]:
+    """Few edges whose paths lead from each operation to all that began after its answer.
+
+    They pass further nodes: with n operations, node n + i is the moment of operation i's answer.
+    """
+    size = len(operations)
+    answers = sorted((time, n) for n in part if (time := operations[n].answered) is not None)
+    yield from ((n, size + n) for _, n in answers)
+    yield from pairwise(size + n for _, n in answers)
+    for n in part:
+        if earlier := bisect_left(answers, (operations[n].invoked,)):
+            yield size + answers[earlier - 1][1], n
 
 
 def _touching(operations: Sequence[Operation], part: Sequence[int]) -> Iterator[Edge]:

@@ -9,29 +9,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 from itertools import product
-from typing import NamedTuple
 
 from pghc.lab.consistency.operations import Operation, Value, span
-from pghc.lab.consistency.orders import MODELS, Model, allows, demanded, process_order, within_processes
+from pghc.lab.consistency.orders import MODELS, Model, allows, moments, process_order, within_processes
+from pghc.lab.consistency.search import NO_EFFECT, Budget, Effect, Search, twins
 
 #: Stands for the write of the value that the register has at first.
 INITIAL = -1
-#: For all searches of one model. It is a number and not a time, so that every machine gives the same verdict.
-MOST_STEPS = 300_000
-
-
-class Undecided(Exception):
-    """The search has reached `MOST_STEPS`."""
-
-
-class _State(NamedTuple):
-    """The beginning of an order. ``done``: its operations, as bits. ``ready``: those whose predecessors are done."""
-
-    done: int
-    values: tuple[Value, ...]
-    ready: list[int]
-    last: int
-    previous: _State | None
 
 
 class Register:
@@ -44,7 +28,7 @@ class Register:
         for n, each in enumerate(operations):
             if each.op != "read":
                 self._writes[each.values].append(n)
-        self._steps = dict.fromkeys(MODELS, 0.0)
+        self._budgets = {model: Budget(len(operations)) for model in MODELS}
 
     def sources(self, n: int) -> list[int]:
         """The writes that a read may have returned. A write is its own source."""
@@ -60,7 +44,7 @@ class Register:
         if len(certain) == len(part):
             return True
         for sources in product(*map(self.sources, part)):
-            self._spend(model, len(part))
+            self._budgets[model].spend(len(part))
             if self._is_causal(dict(zip(part, sources, strict=True))):
                 return True
         return False
@@ -123,48 +107,29 @@ class Register:
         return not any(source[n] != source[last] and past[last] & _bit(source[n]) for n, last in previous.items())
 
     def _search(self, model: Model, part: Sequence[int]) -> list[int] | None:
-        """Build an order from the front, and remember dead ends (Wing and Gong, with Lowe's memory)."""
-        read = {self.operations[n].values for n in part if self.operations[n].op == "read"}
-        others = {n for values in read for n in self._writes[values]} - {INITIAL, *part}
-        optional = others | {n for n in part if self.operations[n].answered is None}
-        needs = dict.fromkeys([*part, *sorted(others)], 0)
-        followers = defaultdict(list)
-        for earlier, later in demanded(model, self.operations, part):
-            self._spend(model, 0.1)  # heavy overlap has millions of edges
-            needs[later] |= _bit(earlier)
-            followers[earlier].append(later)
-        stack = [_State(0, self._initial, [n for n in needs if not needs[n]], INITIAL, None)]
-        seen = set()
-        while stack:
-            state = stack.pop()
-            if optional.issuperset(state.ready):
-                return [n for n in _order_of(state) + state.ready if n not in others]
-            for n in reversed(self._next(state, optional)):
-                self._spend(model, 1 + len(self.operations) // 1000 + len(state.ready) // 20)
-                done, values = state.done | _bit(n), self.operations[n].values
-                if (done, values) not in seen:
-                    seen.add((done, values))
-                    ready = [m for m in state.ready if m != n] + [m for m in followers[n] if not needs[m] & ~done]
-                    stack.append(_State(done, values, ready, n, state))
-        return None
+        operations = self.operations
+        read = {operations[n].values for n in part if operations[n].op == "read"}
+        others = sorted({n for values in read for n in self._writes[values]} - {INITIAL, *part})
+        unanswered = [n for n in part if operations[n].answered is None]
+        likeliest = sorted(
+            part, key=lambda n: operations[n].invoked if operations[n].op == "read" else span(operations[n])[1]
+        )
+        effects = {n: _effect(operations[n]) for n in [*likeliest, *others]}
+        edges = [*within_processes(model, operations, part), *twins(effects, others)]
+        if model == "linearizable":
+            edges += [(a, b) for a, b in twins(effects, unanswered) if operations[a].invoked < operations[b].invoked]
+            edges += moments(operations, part)
+            effects = {later: NO_EFFECT for _, later in edges if later not in effects} | effects
+        order = Search(effects, edges, {*others, *unanswered}, {0: self._initial}, self._budgets[model]).order()
+        if order is None:
+            return None
+        judged = set(part)
+        return list(dict.fromkeys([*filter(judged.__contains__, order), *unanswered]))
 
-    def _next(self, state: _State, optional: set[int]) -> list[int]:
-        """The operations that are worth trying next, the most promising first.
 
-        A read that fits can never do harm. A write that precedes nothing can wait until a read needs it.
-        """
-        waiting = {self.operations[n].values: n for n in state.ready if self.operations[n].op == "read"}
-        if state.values in waiting:
-            return [waiting[state.values]]
-        writes = [n for n in state.ready if self.operations[n].op != "read"]
-        needed = {self.operations[n].values: n for n in writes if n in optional}
-        answered = sorted((n for n in writes if n not in optional), key=lambda n: span(self.operations[n])[1])
-        return answered + [n for values, n in needed.items() if values in waiting]
-
-    def _spend(self, model: Model, steps: float) -> None:
-        self._steps[model] += steps
-        if self._steps[model] > MOST_STEPS:
-            raise Undecided
+def _effect(operation: Operation) -> Effect:
+    """The register is a single key."""
+    return Effect({(0, operation.values)}, {}) if operation.op == "read" else Effect(frozenset(), {0: operation.values})
 
 
 def _bit(n: int) -> int:
@@ -176,11 +141,3 @@ def _topological(predecessors: Mapping[int, Iterable[int]]) -> list[int] | None:
         return list(TopologicalSorter(predecessors).static_order())
     except CycleError:
         return None
-
-
-def _order_of(state: _State) -> list[int]:
-    order = []
-    while state.previous:
-        order.append(state.last)
-        state = state.previous
-    return order[::-1]

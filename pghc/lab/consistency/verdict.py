@@ -2,14 +2,18 @@
 
 import html
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
+from pghc.cluster.faults.recent import RecentFault
 from pghc.host.wording import listed
+from pghc.lab.consistency.final_reads import Loss
 from pghc.lab.consistency.lists_and_sets import GUARANTEES, Guarantee
-from pghc.lab.consistency.operations import Kind, Operation, Value
+from pghc.lab.consistency.operations import Kind, Operation, Value, span
 from pghc.lab.consistency.orders import MODELS
+
+MOST_OPERATIONS_TOLD = 8
 
 
 @dataclass(frozen=True)
@@ -17,7 +21,8 @@ class Contradiction:
     """Operations that violate a promise together. Without any one of them, the others do not.
 
     Needless ones may remain if a long history needs more than 16, or if a search gives up.
-    ``values``: the values that matter. ``anomaly``: "long fork", "stale read", "unwritten value", or empty.
+    ``values``: the values that matter. ``anomaly``: "long fork", "stale read", "lost write", "unwritten value", or
+    empty.
     """
 
     promise: str
@@ -28,6 +33,19 @@ class Contradiction:
 
     def __str__(self) -> str:
         return f"not {self.promise}: {self.explanation}"
+
+
+def telling(those: Sequence[Operation], most: int = MOST_OPERATIONS_TOLD) -> list[Operation]:
+    """Of many operations that contradict each other, the last reads, and the latest writes before their end.
+
+    A read of a repeated value needs every write of that value, but those that began later tell a reader nothing.
+    """
+    reads = [each for each in those if each.op == "read"][-most:]
+    if len(those) <= most or not reads:
+        return list(those[-most:])
+    end = max(span(read)[1] for read in reads)
+    writes = [each for each in those if each.op != "read" and each.invoked <= end]
+    return sorted([*reads, *writes[::-1][: most - len(reads)]], key=span)
 
 
 class Failure(NamedTuple):
@@ -49,6 +67,14 @@ class Promises:
     kind: Kind = "list"
     initial: Value | None = None
     failures: tuple[Failure, ...] = ()
+    loss: Loss | None = None
+    lost_writes: frozenset[Operation] = frozenset()
+    faults: tuple[RecentFault, ...] = ()
+
+    @property
+    def lost(self) -> int | None:
+        """How many acknowledged writes the final reads prove to be lost. None if no final read has succeeded."""
+        return self.loss.lost if self.loss else None
 
     @property
     def strongest(self) -> str:
@@ -65,7 +91,10 @@ class Promises:
 
     @property
     def summary(self) -> str:
-        """The strongest model that holds. Without one, the session guarantees that were kept and broken."""
+        """The strongest model that holds, or else the session guarantees. If data is lost, it says only that."""
+        return str(self.loss) if self.lost else self._models_in_words()
+
+    def _models_in_words(self) -> str:
         if self.unknown:
             known = [f"{model}, but " for model in MODELS if model not in (*self.broken, *self.unknown)]
             return f"{''.join(known[:1])}unknown whether {listed(self.unknown, 'or')}"
@@ -91,25 +120,43 @@ class Promises:
         return not self.broken and not self.unknown
 
     def __str__(self) -> str:
-        return "; ".join(str(part) for part in (self.summary, self.why_no_more, *self._notes()) if part)
+        otherwise = f"apart from that, {self._models_in_words()}" if self.lost else ""
+        return "; ".join(str(part) for part in (self.summary, otherwise, self.why_no_more, *self._notes()) if part)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}: {self}>"
 
     def _notes(self) -> list[str]:
         notes = ["the search gave up, so give each write a value of its own"] if self.unknown else []
-        outcomes = Counter(each.outcome for each in self.failures)
-        if outcomes:
-            judged = f"{len(self.operations):,} operations were judged"
-            notes.append(f"{judged}, {outcomes['failed']:,} failed, and {outcomes['no answer']:,} got no answer")
-        return notes
+        if stored := self._failed_but_read():
+            notes.append(
+                f"the write of {stored.operation.told} counts as failed ({stored.error}), so if it has stored its "
+                "value, let its function return True, as `History.write` says"
+            )
+        if self.loss and not self.lost:
+            notes.append(str(self.loss))
+        judged = f"{len(self.operations):,} operations were judged as reads and unconditional writes of one {self.kind}"
+        if outcomes := Counter(each.outcome for each in self.failures):
+            judged += f", {outcomes['failed']:,} failed, and {outcomes['no answer']:,} got no answer"
+        return [*notes, judged]
+
+    def _failed_but_read(self) -> Failure | None:
+        """A failed write of a value that a read of the contradiction has returned."""
+        why = self.why_no_more
+        if why is None:
+            return None
+        read = {value for each in why.operations if each.op == "read" for value in each.values} & set(why.values)
+        writes = (each for each in self.failures if each.outcome == "failed" and each.operation.op != "read")
+        return next((each for each in writes if each.operation.values[0] in read), None)
 
     def _repr_pretty_(self, printer: Any, _cycle: bool) -> None:
         printer.text(str(self))
 
     def _repr_html_(self) -> str:
         rows = "".join(f"<tr>{_cells(name, self._describe_result(name))}</tr>" for name in (*MODELS, *self.bound))
-        return f"<p>{'; '.join([f'<b>{self.summary}</b>', *self._notes()])}</p><table>{rows}</table>"
+        return (
+            f"<p><b>{html.escape(self.summary)}</b>; {html.escape('; '.join(self._notes()))}</p><table>{rows}</table>"
+        )
 
     def _describe_result(self, name: str) -> str:
         if contradiction := self.broken.get(name):

@@ -10,7 +10,7 @@ from matplotlib.lines import Line2D
 from pghc.lab.consistency.lists_and_sets import GUARANTEES
 from pghc.lab.consistency.operations import Operation, span, told_about
 from pghc.lab.consistency.orders import MODELS
-from pghc.lab.consistency.verdict import Promises
+from pghc.lab.consistency.verdict import Promises, telling
 from pghc.lab.plots.base import Plot, bare, check_panels, legend_below, title
 from pghc.lab.plots.colours import INK, PLAIN, RED
 from pghc.lab.plots.labels import ABOVE, BELOW, label
@@ -60,14 +60,14 @@ def _excerpt(kept: Promises) -> Sequence[Operation]:
     why = kept.why_no_more
     if len(kept.operations) <= MOST_BARS or why is None:
         return kept.operations[:MOST_BARS]
-    values, those = set(why.values), why.operations[-MOST_BARS:]
+    values, those = set(why.values), telling(why.operations, MOST_BARS)
     writes = [each for each in kept.operations if each.op != "read" and each.values[0] in values and each not in those]
     return sorted([*those, *writes][:MOST_BARS], key=span)
 
 
 def _panel_title(name: str, kept: Promises, drawn: int) -> str:
     text = f"{name}: {kept.summary}"
-    if kept.why_no_more and kept.strongest in MODELS:
+    if kept.why_no_more and kept.strongest in MODELS and not kept.lost:
         text += f", not {kept.why_no_more.promise}"
     if drawn < len(kept.operations):
         text += f" ({drawn} of {len(kept.operations):,} operations are drawn)"
@@ -98,7 +98,9 @@ def _broken_promises(kept: Promises) -> dict[Operation, list[str]]:
     if why and not broken.keys() & set(why.operations):
         reads = [each for each in why.operations if each.op == "read"]
         at_fault = reads[-1:] if why.anomaly == "stale read" else reads
-        broken |= {read: [f"not {why.promise}"] for read in at_fault}
+        broken |= {
+            read: ["final, lacks a write" if why.anomaly == "lost write" else f"not {why.promise}"] for read in at_fault
+        }
     return broken
 
 
@@ -113,7 +115,8 @@ def _bars(kept: Promises, operations: Sequence[Operation], lanes: Sequence[str])
     bars = []
     for operation, start, end in zip(operations, starts, ends, strict=True):
         lane_index = lanes.index(operation.process)
-        faults = ["stale"] if kept.kind != "register" and _is_stale(operation, operations) else []
+        is_stale = kept.kind != "register" and _is_stale(operation, operations)
+        faults = ["stale"] if is_stale and not kept.lost else []
         faults += broken.get(operation, [])
         text = f"{operation.op}s {told_about(operation, values)}"
         bars.append(_Bar(operation, text, lane_index, columns[start], columns[end], ", ".join(faults)))

@@ -10,7 +10,7 @@ import pytest
 from pghc import Operation
 from pghc.course.checks.lesson_17_quorums.linearizability import generate_histories, random_history
 from pghc.errors import BadInput
-from pghc.lab.consistency import registers
+from pghc.lab.consistency import search
 from pghc.lab.linearizability import Call, checked_history, contradicting_reads, linearization
 from pghc.lab.plots.colours import RED
 from pghc.lab.plots.histories import histories
@@ -82,7 +82,8 @@ def test_a_figure_of_too_many_calls_is_refused_and_the_remedy_draws_few():
 
 
 def test_a_figure_claims_nothing_if_the_search_gives_up(monkeypatch):
-    monkeypatch.setattr(registers, "MOST_STEPS", 1)
+    monkeypatch.setattr(search, "MOST_STEPS", 1)
+    monkeypatch.setattr(search, "STEPS_PER_CALL", 0)
     with pytest.raises(BadInput, match="unknown whether"):
         histories({"run": [TEA, COFFEE._replace(value="tea"), OLD]})
 

@@ -10,7 +10,7 @@ import pytest
 
 from pghc import Operation, decide
 from pghc.errors import BadInput
-from pghc.lab.consistency import exports, operations, registers
+from pghc.lab.consistency import exports, operations, search
 from pghc.lab.consistency.operations import WRITE
 from pghc.lab.consistency.orders import MODELS
 from pghc.lab.plots import calls
@@ -29,6 +29,11 @@ def story(kind, text):
         Operation(who, WRITE[kind] if sign == "+" else "read", tuple(values), 10 * n, 10 * n + 5)
         for n, (who, sign, *values) in enumerate(map(str.split, text.split(", ")))
     ]
+
+
+def without_search(monkeypatch):
+    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    monkeypatch.setattr(search, "STEPS_PER_CALL", 0)
 
 
 def seeded(count, lengths):
@@ -153,7 +158,7 @@ def test_a_register_may_begin_with_a_value_and_may_get_it_again():
         (story("set", "p + a, q + a"), {"kind": "set"}, "a was added twice"),
         (story("register", "p : a b"), {"kind": "register"}, "one value, or none"),
         (story("register", "p : 0"), {"kind": "register", "initial": 0}, "returned '0', but the written value is 0"),
-        (story("register", "p :"), {"kind": "register", "initial": 0.5}, "cannot hold"),
+        (story("register", "p :"), {"kind": "register", "initial": [0]}, "cannot hold"),
         (repeat(story("list", "p :")[0]), {}, "more than 50,000 operations"),
     ],
 )
@@ -165,10 +170,10 @@ def test_a_history_that_does_not_fit_its_object_is_refused(history, options, sai
 def test_too_many_values_or_edges_are_refused(monkeypatch):
     kept = decide(story("set", FORK), "set")
     monkeypatch.setattr(exports, "MOST_EDGES", 3)
-    monkeypatch.setattr(operations, "MOST_VALUES", 3)
+    monkeypatch.setattr(operations, "MOST_VALUES", 1)
     with pytest.raises(BadInput, match="more than 3 edges"):
         kept.graph()
-    with pytest.raises(BadInput, match="more than 3 values"):
+    with pytest.raises(BadInput, match="more than 1 values"):
         decide(kept.operations, "set")
 
 
@@ -177,7 +182,7 @@ def test_too_many_values_or_edges_are_refused(monkeypatch):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_5000_operations_get_a_definite_verdict_a_short_text_and_a_small_figure(kind, monkeypatch):
-    monkeypatch.setattr(registers, "MOST_STEPS", 0)
+    without_search(monkeypatch)
     kept = decide(served(Random(1), kind, 5000, 8, lag=60, is_ordered=False), kind)
     assert not kept.unknown
     assert "sequentially consistent" in kept.broken
@@ -206,7 +211,7 @@ def test_a_register_that_repeats_its_values_is_searched():
 
 
 def test_a_search_that_explodes_ends_with_unknown_which_is_not_true(monkeypatch):
-    monkeypatch.setattr(registers, "MOST_STEPS", 2000)
+    monkeypatch.setattr(search, "MOST_STEPS", 2000)
     writes = [Operation(f"w{n}", "write", (n % 10,), 0, 100) for n in range(20)]
     reads = [Operation("r", "read", (n % 2,), 200 + 2 * n, 201 + 2 * n) for n in range(4)]
     kept = decide(writes + reads, "register")
@@ -218,7 +223,7 @@ def test_a_search_that_explodes_ends_with_unknown_which_is_not_true(monkeypatch)
 
 
 def test_the_search_of_each_model_has_a_bound(monkeypatch):
-    monkeypatch.setattr(registers, "MOST_STEPS", 0)
+    without_search(monkeypatch)
     assert decide(story("register", "p + a, q + a, r : a"), "register").unknown == MODELS
 
 
@@ -226,7 +231,7 @@ def test_the_search_of_each_model_has_a_bound(monkeypatch):
 def test_unread_writes_hide_no_violation_if_they_are_unanswered_or_it_is_not_causal(
     reader, answered, broken, monkeypatch
 ):
-    monkeypatch.setattr(registers, "MOST_STEPS", 2000)
+    monkeypatch.setattr(search, "MOST_STEPS", 2000)
     unread = [Operation(f"w{n}", "write", (n,), 0, answered) for n in range(20)]
     kept = decide(unread + story("register", f"p + a, p + a, p + b, {reader} : a"), "register")
     assert (tuple(kept.broken), kept.unknown) == (broken, ())

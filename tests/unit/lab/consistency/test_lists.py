@@ -163,7 +163,8 @@ def test_the_explanation_is_what_contradicted_first_in_words() -> None:
     kept = decide(story("p + a, q : a, r :, q : a, p + b, r :"))
     assert str(kept) == (
         "sequentially consistent; not linearizable: p appended a; r read nothing: "
-        "no order that keeps real time explains this"
+        "no order that keeps real time explains this; "
+        "6 operations were judged as reads and unconditional writes of one list"
     )
     fork = decide(story("p + a, p : a, q + b, q : b, p : a, q : b")).why_no_more
     assert fork

@@ -1,0 +1,36 @@
+"""When this program has had which faults open, so that the figure of a history can shade them."""
+
+import math
+import time
+from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
+from copy import copy
+from dataclasses import dataclass
+
+
+@dataclass
+class RecentFault:
+    """A fault, from the request for it to the end of its repair, on the clock of ``time.monotonic_ns``."""
+
+    name: str
+    begin: float
+    end: float = math.inf
+
+
+_faults: deque[RecentFault] = deque(maxlen=10_000)
+
+
+@contextmanager
+def noting(name: str) -> Iterator[None]:
+    """Note a fault that lasts as long as the block."""
+    _faults.append(fault := RecentFault(name, time.monotonic_ns()))
+    try:
+        yield
+    finally:
+        fault.end = time.monotonic_ns()
+
+
+def between(begin: float, end: float) -> tuple[RecentFault, ...]:
+    """The faults that were open at some time in this period."""
+    return tuple(copy(fault) for fault in _faults.copy() if fault.begin <= end and begin <= fault.end)

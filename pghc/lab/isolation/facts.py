@@ -1,0 +1,212 @@
+"""What holds in every order of a history: which transactions have committed, and which must precede which.
+
+A list is treated as a key that holds its last value. An append then reads the value before its own.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from functools import cached_property
+
+from pghc.lab.consistency.search import Edge, Effect, Pair
+from pghc.lab.isolation.anomalies import Anomaly, Dependency
+from pghc.lab.isolation.transactions import Transaction, Values
+
+#: Stands for the writer of the first values.
+INITIAL = -1
+#: About so many "rw" edges are kept for one value. Without the others, the search only has more to do.
+MOST_MISSES = 2000
+
+
+class Facts:
+    """The facts of transactions that `refusals.checked` has returned. A transaction is known by its index.
+
+    ``effects``: of those that may have committed and can matter. ``sure``: those that have committed, because they say
+    so, or because such a transaction has read what only they wrote. ``optional``: the others.
+    ``flaw``: a read that no level allows, or None. ``ends``: when each has certainly committed, or infinity.
+    """
+
+    def __init__(self, transactions: Sequence[Transaction], initial: Values) -> None:
+        self.transactions = transactions
+        self.lists = {step.key for each in transactions for step in each.steps if step.op == "append"}
+        written = {step.key for each in transactions for step in each.steps if step.op == "write"}
+        self.initial = {key: initial[key] for key in written if key in initial}
+        self._changing = self.lists | written
+        self.ends: list[float] = [_end_of(each) for each in transactions]
+        self.writers: dict[Pair, list[int]] = defaultdict(list)
+        self.appender: dict[Pair, int] = {}
+        self._appends: dict[tuple[int, Hashable], list[Hashable]] = defaultdict(list)
+        self._reads: dict[int, dict[Pair, None]] = {}  # in a fixed order, so that every run gives the same anomaly
+        self.effects = {n: self._effect(n) for n, each in enumerate(transactions) if each.outcome != "failed"}
+        self.sure = {n for n in self.effects if transactions[n].outcome == "committed"}
+        #: For an append that no read shows: the last value that is known to precede it.
+        self.after: dict[int, list[Pair]] = defaultdict(list)
+        self._longest: dict[Hashable, tuple[tuple[Hashable, ...], int]] = {}  # each list's longest read, and its reader
+        self.flaw = self._follow_reads() or self._order_appends()
+        self.optional = self._possibly_read()
+        self.effects = {n: effect for n, effect in self.effects.items() if n in self.sure or n in self.optional}
+
+    @property
+    def are_complete(self) -> bool:
+        """Whether an order of the ``effects`` proves a level. It does not if an optional one has read a list."""
+        steps = (step for n in self.optional for step in self.transactions[n].steps)
+        return not any(step.op == "read" and step.key in self.lists for step in steps)
+
+    def is_changing(self, key: Hashable) -> bool:
+        """Whether any transaction changes the key. A read of any other says nothing."""
+        return key in self._changing
+
+    def replaced(self, n: int, key: Hashable) -> Pair | None:
+        """The key with the value that the transaction has read before it wrote it. None unless there is exactly one."""
+        return self._replaced.get((n, key))
+
+    @cached_property
+    def _replaced(self) -> dict[tuple[int, Hashable], Pair | None]:
+        found: dict[tuple[int, Hashable], Pair | None] = {}
+        for n, reads in self._reads.items():
+            for pair in reads:
+                found[n, pair[0]] = None if (n, pair[0]) in found else pair
+        return found
+
+    def sources(self, pair: Pair, reader: int) -> list[int]:
+        """Those that may have written this value for the reader. Of more than two, some are left out."""
+        first = [INITIAL] if self.initial.get(pair[0]) == pair[1] else []
+        return first + [n for n in self.writers.get(pair, ())[:3] if n != reader]
+
+    def _effect(self, n: int) -> Effect:
+        """The values that the transaction has found, and the last one that it has given each key."""
+        reads = self._reads[n] = {}
+        writes: dict[Hashable, Hashable] = {}
+        for op, key, value in self.transactions[n].steps:
+            if op != "read":
+                writes[key] = value
+                if op == "append":
+                    self.appender[key, value] = n
+                    self._appends[n, key].append(value)
+            elif key in self.lists:
+                assert isinstance(value, tuple)
+                found = len(value) - len(self._appends.get((n, key), ()))
+                reads[key, value[found - 1] if found else None] = None
+            elif key in self._changing and key not in writes:
+                reads[key, value] = None
+        for pair in writes.items():
+            self.writers[pair].append(n)
+        return Effect(reads.keys(), writes)
+
+    def _follow_reads(self) -> Anomaly | None:
+        """Find the longest read of each list, and the unanswered transactions that must have committed."""
+        left = sorted(self.sure, reverse=True)
+        while left:
+            n = left.pop()
+            needed = list(self._reads[n])
+            for key, seen in self._list_reads(n):
+                known, other = self._longest.get(key, ((), n))
+                if known[: len(seen)] != seen[: len(known)]:
+                    return Anomaly("diverging list", tuple(dict.fromkeys([other, n])), (key,))
+                if len(seen) > len(known):
+                    self._longest[key] = seen, n
+                for value in seen[len(known) :]:
+                    owner = self.appender.get((key, value))
+                    if owner is None:
+                        return self._dirty_read(n, key, value)
+                    if owner != n:
+                        needed.append((key, self._appends[owner, key][-1]))
+            for pair in needed:
+                match self.sources(pair, n):
+                    case []:
+                        return self._dirty_read(n, *pair)
+                    case [source] if source != INITIAL and source not in self.sure:
+                        self.sure.add(source)
+                        left.append(source)
+        return None
+
+    def _list_reads(self, n: int) -> Iterator[tuple[Hashable, tuple[Hashable, ...]]]:
+        for op, key, value in self.transactions[n].steps:
+            if op == "read" and key in self.lists:
+                assert isinstance(value, tuple)
+                yield key, value
+
+    def _dirty_read(self, reader: int, key: Hashable, value: Hashable) -> Anomaly:
+        """The anomaly of a value that no other transaction has left behind."""
+        steps = {("write", key, value), ("append", key, value)}
+        writers = [n for n, each in enumerate(self.transactions) if not steps.isdisjoint(each.steps)]
+        writer = min(writers, key=lambda n: (n == reader, abs(n - reader)))
+        if writer == reader:
+            return Anomaly("", (reader,), (key,))
+        name = "aborted read" if self.transactions[writer].outcome == "failed" else "intermediate read"
+        return Anomaly(name, (writer, reader), (key,), (Dependency(writer, reader, "wr", key),))
+
+    def _order_appends(self) -> Anomaly | None:
+        """Let each append read the value before it in the longest read of its list."""
+        last: dict[Hashable, Hashable] = {}
+        unseen = dict(self._appends)
+        for key, (seen, reader) in self._longest.items():
+            if len(set(seen)) < len(seen):
+                return Anomaly("duplicate append", (reader,), (key,))
+            place = 0
+            while place < len(seen):
+                n = self.appender[key, seen[place]]
+                own = unseen.pop((n, key))
+                found = seen[place : place + len(own)]
+                if list(found) != own[: len(found)]:
+                    return Anomaly(
+                        "dirty write", _distinct([*(self.appender[key, each] for each in found), reader]), (key,)
+                    )
+                self._reads[n][key, last.get(key)] = None
+                last[key] = own[-1]
+                place += len(own)
+        for n, key in unseen:
+            self.after[n].append((key, last.get(key)))
+        return None
+
+    def _possibly_read(self) -> set[int]:
+        """The unanswered transactions that a sure one may depend on. The others may as well have failed."""
+        found: set[int] = set()
+        asked: set[Pair] = set()
+        left = list(self.sure)
+        while left:
+            for pair in self._reads[left.pop()]:
+                if pair not in asked:
+                    asked.add(pair)
+                    new = [n for n in self.writers.get(pair, ()) if n not in self.sure and n not in found]
+                    found.update(new)
+                    left += new
+        return found
+
+    @cached_property
+    def dependencies(self) -> dict[Edge, Dependency]:
+        """Those that follow from values with one possible source. For two transactions, "ww" counts most, then "wr"."""
+        found: dict[Edge, Dependency] = {}
+        readers: dict[tuple[Hashable, int], list[int]] = defaultdict(list)  # by key and source
+        successors: dict[tuple[Hashable, int], list[int]] = defaultdict(list)
+        for n in sorted(self.sure):
+            reads, writes = self.effects[n]
+            blind = dict(writes)
+            for pair in dict.fromkeys([*reads, *self.after.get(n, ())]):
+                sources = self.sources(pair, n)
+                if len(sources) != 1:
+                    continue
+                key, source = pair[0], sources[0]
+                if pair in reads:
+                    readers[key, source].append(n)
+                if key in writes:
+                    successors[key, source].append(n)
+                    blind.pop(key, None)
+                if source != INITIAL and (key in writes or (source, n) not in found):
+                    found[source, n] = Dependency(source, n, "ww" if key in writes else "wr", key)
+            for key in blind:
+                successors[key, INITIAL].append(n)
+        for (key, source), those in readers.items():
+            for later in successors.get((key, source), ())[: max(4, MOST_MISSES // len(those))]:
+                for n in those:
+                    if n != later and (n, later) not in found:
+                        found[n, later] = Dependency(n, later, "rw", key)
+        return found
+
+
+def _end_of(transaction: Transaction) -> float:
+    return math.inf if transaction.answered is None else transaction.answered
+
+
+def _distinct(numbers: Iterable[int]) -> tuple[int, ...]:
+    return tuple(dict.fromkeys(numbers))

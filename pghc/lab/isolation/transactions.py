@@ -1,0 +1,77 @@
+"""The record of one transaction, also in words."""
+
+from collections.abc import Hashable, Mapping, Sequence
+from typing import Literal, NamedTuple
+
+Outcome = Literal["committed", "failed", "unknown"]
+Values = Mapping[Hashable, Hashable]
+
+_ITEMS_SHOWN, _LETTERS_SHOWN, _STEPS_SHOWN = 4, 40, 6
+
+
+class Step(NamedTuple):
+    """One thing that a transaction did. A read of a list has a tuple as its value, and one of an absent key None."""
+
+    op: Literal["read", "write", "append"]
+    key: Hashable
+    value: Hashable
+
+    def __str__(self) -> str:
+        if self.op == "append":
+            return f"appended {shown(self.value)} to {shown_key(self.key)}"
+        return f"{'read' if self.op == 'read' else 'wrote'} {shown_key(self.key)} = {shown(self.value)}"
+
+    @property
+    def as_noun(self) -> str:
+        """A write or an append as a phrase, such as "write n = 1"."""
+        if self.op == "append":
+            return f"append of {shown(self.value)} to {shown_key(self.key)}"
+        return f"write {shown_key(self.key)} = {shown(self.value)}"
+
+    @property
+    def size(self) -> int:
+        """The number of values in it."""
+        return len(self.value) if isinstance(self.value, tuple) else 1
+
+
+class Transaction(NamedTuple):
+    """What one process did in one transaction. ``invoked`` and ``answered`` are nanoseconds of one clock.
+
+    ``steps``: triples of "read", "write" or "append", a key and a value, in the order in which they happened.
+    ``outcome``: "committed", "failed" or "unknown". For the last, ``answered`` is None. ``error``: why it is not known
+    to have committed. ``final``: whether it is a final read, as in `History.transaction`.
+    """
+
+    process: str
+    steps: tuple[Step, ...]
+    invoked: int
+    answered: int | None
+    outcome: Outcome = "committed"
+    error: str = ""
+    final: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.process} {', '.join(in_words(self.steps)) or 'did nothing'}"
+
+
+def in_words(steps: Sequence[Step]) -> list[str]:
+    """A phrase for each step. Of many, the middle ones are only counted."""
+    if len(steps) <= _STEPS_SHOWN:
+        return list(map(str, steps))
+    return [*map(str, steps[:3]), f"… {len(steps) - 5:,} more …", *map(str, steps[-2:])]
+
+
+def shown(value: object) -> str:
+    """A value in a few letters. Of a long list, that is its end."""
+    if isinstance(value, tuple):
+        rest = f"… {len(value) - _ITEMS_SHOWN:,} more, " if len(value) > _ITEMS_SHOWN else ""
+        return f"[{rest}{', '.join(map(shown, value[-_ITEMS_SHOWN:]))}]"
+    return _short(repr(value) if isinstance(value, str) else str(value))
+
+
+def shown_key(key: object) -> str:
+    return _short(str(key))
+
+
+def _short(text: str) -> str:
+    return text if len(text) <= _LETTERS_SHOWN else f"{text[: _LETTERS_SHOWN - 1]}…"

@@ -1,0 +1,127 @@
+"""A whole history in real time: a line per process, the faults shaded, and the calls that went wrong marked."""
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Literal, NamedTuple
+
+from matplotlib.axes import Axes
+from matplotlib.patches import Patch
+
+from pghc.cluster.faults.recent import RecentFault
+from pghc.host.wording import listed
+from pghc.lab.consistency.verdict import Promises, telling
+from pghc.lab.isolation.verdict import Levels
+from pghc.lab.plots.base import Plot, bare, check_count, legend_below, shade
+from pghc.lab.plots.colours import FAULT, GREY, INK, PLAIN, RED
+from pghc.lab.plots.labels import TEXT, cut_off, points
+
+MOST_LANES = 100
+
+Fate = Literal["succeeded", "failed", "no answer", "in the violation", "lost"]
+
+
+class _Call(NamedTuple):
+    """A call or a transaction. One without an answer ends where it begins."""
+
+    process: str
+    is_write: bool
+    begin: float
+    end: float
+    fate: Fate
+
+
+class _Style(NamedTuple):
+    """How a call of some fate is drawn. The marker stands at its end."""
+
+    colour: str
+    width: float
+    marker: str
+    size: float
+
+
+_STYLES: dict[Fate, _Style] = {
+    "succeeded": _Style(PLAIN, 3, "|", 7),
+    "failed": _Style(GREY, 1, "x", 6),
+    "no answer": _Style(INK, 0, "$?$", 8),
+    "lost": _Style(RED, 3, "v", 7),
+    "in the violation": _Style(RED, 5, "o", 8),
+}
+#: How far above its process's line a write is drawn, and a read below it.
+_APART = 0.17
+
+
+def of_operations(kept: Promises, heading: str) -> Plot:
+    """See `pghc.Kept.timeline`."""
+    fates: dict[object, Fate] = dict.fromkeys(kept.operations, "succeeded")
+    fates |= {each: "no answer" for each in kept.operations if each.answered is None}
+    fates |= {each.operation: each.outcome for each in kept.failures}
+    fates |= dict.fromkeys(telling(kept.why_no_more.operations) if kept.why_no_more else (), "in the violation")
+    fates |= dict.fromkeys(kept.lost_writes, "lost")
+    operations = dict.fromkeys([*kept.operations, *(each.operation for each in kept.failures)])
+    calls = [
+        _Call(each.process, each.op != "read", each.invoked, each.answered or each.invoked, fates[each])
+        for each in operations
+    ]
+    return _timeline(calls, kept.faults, heading, "writes above each line, reads below")
+
+
+def of_transactions(verdict: Levels) -> Plot:
+    """See `pghc.Isolation.timeline`."""
+    by_outcome: dict[str, Fate] = {"committed": "succeeded", "failed": "failed", "unknown": "no answer"}
+    fates = {n: by_outcome[each.outcome] for n, each in enumerate(verdict.transactions)}
+    fates |= dict.fromkeys(verdict.why_no_more.transactions if verdict.why_no_more else (), "in the violation")
+    fates |= dict.fromkeys(verdict.losers, "lost")
+    calls = []
+    for n, each in enumerate(verdict.transactions):
+        is_write = any(step.op != "read" for step in each.steps)
+        calls.append(_Call(each.process, is_write, each.invoked, each.answered or each.invoked, fates[n]))
+    return _timeline(
+        calls, verdict.faults, verdict.summary, "transactions that told a write above each line, others below"
+    )
+
+
+def _timeline(calls: Sequence[_Call], faults: Sequence[RecentFault], heading: str, layout: str) -> Plot:
+    lanes = sorted({call.process for call in calls}, key=str)
+    check_count(len(lanes), MOST_LANES, "processes", "Give all calls of one client the same name.")
+    first, last = min(call.begin for call in calls), max(call.end for call in calls)
+    unit, nanoseconds = ("seconds", 1e9) if last - first > 2e9 else ("milliseconds", 1e6)
+    scaled = [
+        call._replace(begin=(call.begin - first) / nanoseconds, end=(call.end - first) / nanoseconds) for call in calls
+    ]
+    length = (last - first) / nanoseconds or 1
+    for_labels = min(0.5 * len(faults), 2.0)  # in lanes
+    plot = Plot(9, 2.0 + 0.5 * (len(lanes) + for_labels))
+    axes = plot.subplots()
+    for fate in _STYLES:
+        _draw_calls(axes, [call for call in scaled if call.fate == fate], lanes)
+    spans = [
+        (max(each.begin - first, 0) / nanoseconds, min((each.end - first) / nanoseconds, length), each.name)
+        for each in faults
+    ]
+    shade(axes, [(begin, max(end, begin + length / 300), name) for begin, end, name in spans])  # an instant must show
+    axes.hlines(range(0, -len(lanes), -1), 0, length, color=GREY, linewidth=0.4, zorder=1)
+    axes.set_yticks(range(0, -len(lanes), -1), [cut_off(str(lane), 24) for lane in lanes], fontsize=points(TEXT))
+    axes.set(
+        xlim=(-0.02 * length, 1.02 * length), ylim=(0.5 - len(lanes), 0.5 + for_labels), xlabel=f"{unit}; {layout}"
+    )
+    bare(axes)
+    handles = axes.get_legend_handles_labels()[0]
+    if faults:
+        handles.append(Patch(color=FAULT, label="a fault and its repair"))
+    legend_below(plot, handles=handles, ncols=3)
+    counts = listed(f"{count:,} {fate}" for fate, count in Counter(call.fate for call in calls).items())
+    names = "; ".join(f"{name} from {begin:.1f} to {end:.1f}" for begin, end, name in spans)
+    return plot.state(heading, f"All calls over {length:.1f} {unit}: {counts}. Faults: {names or 'none'}.")
+
+
+def _draw_calls(axes: Axes, calls: Sequence[_Call], lanes: Sequence[str]) -> None:
+    """Draw calls of one fate. Two artists draw all, so thousands of them are quick."""
+    if not calls:
+        return
+    colour, width, marker, size = _STYLES[calls[0].fate]
+    lane_of = {process: -index for index, process in enumerate(lanes)}
+    heights = [lane_of[call.process] + (_APART if call.is_write else -_APART) for call in calls]
+    ends = [call.end for call in calls]
+    axes.hlines(heights, [call.begin for call in calls], ends, color=colour, linewidth=points(width))
+    label = f"{calls[0].fate} ({len(calls):,})"
+    axes.plot(ends, heights, linestyle="none", marker=marker, markersize=size, color=colour, label=label)

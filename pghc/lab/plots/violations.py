@@ -1,0 +1,102 @@
+"""The transactions of a violation as boxes in a ring, with an arrow for each dependency."""
+
+import math
+from textwrap import fill
+
+from matplotlib.axes import Axes
+
+from pghc.lab.isolation.anomalies import Dependency
+from pghc.lab.isolation.transactions import Transaction, in_words
+from pghc.lab.isolation.verdict import MOST_SHOWN, Levels, Violation
+from pghc.lab.plots.base import Plot, Position, arrow, box, title
+from pghc.lab.plots.colours import INK, PLAIN, RED
+from pghc.lab.plots.labels import FINE, TEXT, cut_off, write
+
+#: In inches: a box's width, the distance of a column from the middle, a line of text, and the space between two rows.
+_WIDTH, _COLUMN, _LINE, _GAP = 2.9, 2.85, 0.2, 0.95
+_LETTERS = 38
+
+
+def cycle(verdict: Levels) -> Plot:
+    """See `pghc.Isolation.plot`."""
+    violation = verdict.why_no_more
+    assert violation
+    texts = {n: _lines(each) for n, each in list(violation.transactions.items())[:MOST_SHOWN]}
+    height = _LINE * (max(map(len, texts.values())) + 1) + 0.25
+    places = dict(zip(texts, _ring(len(texts), height + _GAP), strict=True))
+    depth = -min(place.y for place in places.values())
+    plot = Plot(9, depth + height + 1.9)
+    axes = plot.subplots()
+    axes.set(xlim=(-4.4, 4.4), ylim=(-depth - height / 2 - 0.3, height / 2 + 0.3))
+    axes.set_axis_off()
+    for n, place in places.items():
+        _draw_transaction(axes, f"T{n}: {violation.transactions[n].process}", texts[n], place, height)
+    for dependency in violation.dependencies:
+        if dependency.earlier in places and dependency.later in places:
+            _draw_dependency(axes, violation, dependency, places, height)
+    title(axes, _caption(violation, len(texts)))
+    return plot.state(verdict.summary, f"{violation.title}. {'. '.join(violation.lines())}.")
+
+
+def _lines(transaction: Transaction) -> list[str]:
+    ending = {"committed": [], "failed": ["failed"], "unknown": ["got no answer"]}[transaction.outcome]
+    return [cut_off(line, _LETTERS) for line in in_words(transaction.steps)] + ending
+
+
+def _ring(count: int, row: float) -> list[Position]:
+    """Clockwise from the top left corner. An odd box stands in the middle of the last row."""
+    rows = count // 2
+    right = [Position(_COLUMN, -row * index) for index in range(rows)]
+    left = [Position(-_COLUMN, y) for _, y in right]
+    odd = [Position(0, -row * rows)] if count % 2 else []
+    return [*left[:1], *right, *odd, *reversed(left[1:])]
+
+
+def _caption(violation: Violation, drawn: int) -> str:
+    text = f"{violation.title}."
+    if drawn < len(violation.transactions):
+        text += f" {drawn} of {len(violation.transactions):,} transactions are drawn."
+    return f"{text}\nAn arrow means “must come before”." if violation.dependencies else text
+
+
+def _draw_transaction(axes: Axes, name: str, lines: list[str], centre: Position, height: float) -> None:
+    box(axes, centre, _WIDTH, height, "white", PLAIN)
+    corner = (centre.x - _WIDTH / 2, centre.y + height / 2)
+    write(axes, cut_off(name, 28), corner, (8, -6), TEXT, va="top", fontweight="bold")
+    for index, line in enumerate(lines, 1):
+        write(axes, line, (corner[0], corner[1] - _LINE * index), (8, -8), FINE, va="top")
+
+
+def _draw_dependency(
+    axes: Axes, violation: Violation, dependency: Dependency, places: dict[int, Position], height: float
+) -> None:
+    """An arrow from edge to edge, with its reason on the outer side of the ring, or else on the inner one."""
+    start, end = places[dependency.earlier], places[dependency.later]
+    dx, dy = end.x - start.x, end.y - start.y
+    share = min(_WIDTH / 2 / abs(dx) if dx else math.inf, height / 2 / abs(dy) if dy else math.inf)
+    shift = 0 if dy else math.copysign(0.1, dx)  # two boxes have an arrow in each direction
+    tail = Position(start.x + share * dx, start.y + share * dy + shift)
+    head = Position(end.x - share * dx, end.y - share * dy + shift)
+    arrow(axes, tail, head, RED, linewidth=2, shrinkA=2, shrinkB=2, mutation_scale=16)
+    middle = Position((tail.x + head.x) / 2, (tail.y + head.y) / 2)
+    reason = violation.reason(dependency)
+    text = f"{dependency.why}: {reason}"
+    if not dy:
+        write(
+            axes,
+            fill(text, 34),
+            middle,
+            (0, math.copysign(5, dx)),
+            FINE,
+            INK,
+            ha="center",
+            va="bottom" if dx > 0 else "top",
+        )
+    elif dx:
+        outwards = math.copysign(26, middle.x)
+        write(
+            axes, fill(text, 30), middle, (outwards, -6), FINE, INK, ha="left" if outwards > 0 else "right", va="center"
+        )
+    else:
+        inwards = math.copysign(8, -middle.x)
+        write(axes, fill(text, 34), middle, (inwards, 0), FINE, INK, ha="left" if inwards > 0 else "right", va="center")

@@ -1,0 +1,281 @@
+"""`decide` on transactions: against a judge that tries every order, by the textbook's names, and at full size."""
+
+from collections import Counter
+from contextlib import suppress
+from itertools import count, islice, pairwise, repeat
+from random import Random
+
+import networkx as nx
+import pytest
+
+from benchmarks import isolation as simulation
+from pghc import Transaction, decide
+from pghc.errors import BadInput
+from pghc.lab.consistency import search
+from pghc.lab.consistency.search import Budget, Undecided
+from pghc.lab.isolation import refusals
+from pghc.lab.isolation.anomalies import MEANINGS
+from pghc.lab.isolation.facts import Facts
+from pghc.lab.isolation.levels import COMMITTED, LEVELS, SERIAL, SESSION, SNAPSHOT, STRICT, Judge
+from tests.helpers.transactions import any_history, keeps, story
+
+MANY = pytest.mark.exhaustive("a repetition with more seeds")
+ZEROS = {"x": 0, "y": 0}
+
+
+def judged(text, initial=ZEROS):
+    return decide(story(text), "transactions", initial=initial)
+
+
+def seeded(number):
+    """So many verdicts. A history that is refused has a read that no level allows."""
+
+    def verdicts():
+        for seed in count():
+            initial, history = any_history(Random(seed))
+            try:
+                yield seed, decide(history, "transactions", initial=initial)
+            except BadInput:
+                certain = [each._replace(outcome="committed") if each.answered is None else each for each in history]
+                assert not keeps(certain, initial, COMMITTED), seed
+
+    return islice(verdicts(), number)
+
+
+@pytest.mark.parametrize("number", [2500, pytest.param(30_000, marks=MANY)])
+def test_no_level_contradicts_a_search_of_all_orders_whether_it_is_judged_alone_or_with_the_others(number):
+    met = Counter()
+    for seed, verdict in seeded(number):
+        for level in LEVELS:
+            truth = keeps(verdict.transactions, verdict.initial, level)
+            assert verdict.levels[level] in (truth, None), (seed, level)
+            with suppress(Undecided):
+                assert Judge(Facts(verdict.transactions, verdict.initial)).keeps(level, Budget(7)) == truth, (
+                    seed,
+                    level,
+                )
+        unanswered = [step for each in verdict.transactions if each.answered is None for step in each.steps]
+        assert not verdict.unknown or any(isinstance(step.value, tuple) for step in unanswered), seed
+        assert verdict._repr_html_()
+        met.update([verdict.strongest, verdict.anomaly])
+    assert {*LEVELS, "none", *MEANINGS} - met.keys() <= {"duplicate append"}, met
+    assert met["unknown"] < number / 100
+
+
+def test_each_cycle_is_closed_is_in_the_graph_and_fits_its_level():
+    highest = {
+        "write skew": [SERIAL],
+        "long fork": [SNAPSHOT],
+        "read skew": [SNAPSHOT],
+        "stale read": [STRICT, SESSION],
+    }
+    for seed, verdict in seeded(1500):
+        why = verdict.why_no_more
+        if why and len(why.dependencies) > 1:
+            edges = [(each.earlier, each.later) for each in why.dependencies]
+            assert edges == list(pairwise([*(earlier for earlier, _ in edges), edges[0][0]])), seed
+            assert set(edges) <= set(verdict.graph(real_time=True).edges())
+            assert why.promise in (*highest.get(why.anomaly, LEVELS), STRICT), seed
+        if verdict.levels[SESSION]:
+            assert nx.is_directed_acyclic_graph(verdict.graph(real_time=bool(verdict))) or verdict.why_no_more, seed
+
+
+@pytest.mark.parametrize(
+    ("text", "strongest", "anomaly"),
+    [
+        ("A r x 0, w x 1 | B r x 1, w x 2", STRICT, ""),
+        ("A w x 1 | B r x 0", SESSION, "stale read"),
+        ("A r x 1 | B w x 1", SESSION, "reordering"),
+        ("A w x 1 | A r x 0", SERIAL, "stale read"),
+        ("A r x 0, r y 0, w x 1; B r x 0, r y 0, w y 1", SNAPSHOT, "write skew"),
+        ("A r x 0, r y 0, w x 1; B r y 0, w y 1; C r x 0, r y 1", SNAPSHOT, "write skew"),
+        ("A r x 0, w x 1; B r x 0, w x 2", COMMITTED, "lost update"),
+        ("A r x 0, w x 1; B r x 0, w x 1", COMMITTED, "lost update"),
+        ("A r seat -, w seat 1; B r seat -, w seat 2", COMMITTED, "lost update"),
+        ("A w x 1, w y 1; B r x 0, r y 1", COMMITTED, "read skew"),
+        ("A w x 1; B r x 0, r x 1", COMMITTED, "non-repeatable read"),
+        ("A w x 1; B w y 1; C r x 1, r y 0; D r x 0, r y 1", COMMITTED, "long fork"),
+        ("A w x 1, r y 1; B w y 1, r x 1", "none", "circular information flow"),
+        ("A w x 1 !; B r x 1", "none", "aborted read"),
+        ("A w x 1, w x 2; B r x 1", "none", "intermediate read"),
+        ("A a log 1, a log2 1; B a log 2, a log2 2; C r log 1 2, r log2 2 1", "none", "dirty write"),
+        ("A a log 1, a log 3; B a log 2; C r log 1 2 3", "none", "dirty write"),
+        ("A a log 1; B a log 2; C r log 1 2; D r log 2 1", "none", "diverging list"),
+        ("A a log 1; C r log 1 1", "none", "duplicate append"),
+        ("A w x 1 ? | B r x 0 | B r x 1", STRICT, ""),
+        ("A w x 1 ? | B r x 1 | C r x 0", SESSION, "stale read"),
+        ("A r x 0, w x 1; B r x 0, w x 2 !", STRICT, ""),
+        ("A a log 1 ! | A a log 1 | B r log 1", STRICT, ""),
+    ],
+)
+def test_the_textbooks_examples_get_their_level_and_their_name(text, strongest, anomaly):
+    verdict = judged(text)
+    assert (verdict.strongest, verdict.anomaly, bool(verdict)) == (strongest, anomaly, strongest == STRICT)
+
+
+def test_the_verdict_leads_with_a_sentence_shows_only_what_matters_and_ends_with_the_counts():
+    text = "C r z -, w z 1 | A r z 1, r x 0, r y 0, w x 1; B r x 0, r y 0, w y 1 | C r z 1, w z 2 ! | C w z 3 ?"
+    assert str(judged(text)).splitlines() == [
+        "The history keeps snapshot isolation, but is not serializable: it has write skew.",
+        "Write skew (G2-item): transactions have each changed something that another one had read.",
+        "  T1: A read x = 0, read y = 0, wrote x = 1",
+        "  T2: B read x = 0, read y = 0, wrote y = 1",
+        "  T1 must come before T2, because T1 did not see T2's write y = 1",
+        "  T2 must come before T1, because T2 did not see T1's write x = 1",
+        "Transactions: 3 committed, 1 failed and 1 unknown.",
+    ]
+    assert judged(text).table().violates.tolist() == [False, True, True, False, False]
+    assert sorted(judged(text).graph().edges(keys=True, data="item")) == [
+        (0, 1, "wr", "z"),
+        (1, 2, "rw", "y"),
+        (2, 1, "rw", "x"),
+    ]
+
+
+def test_a_dirty_read_names_the_value_that_was_read():
+    assert "T1 saw T0's write x = 1" in str(judged("A w x 1, w x 2; B r x 1"))
+    assert "T0: A wrote x = 1, and failed" in str(judged("A w x 1 !; B r x 1"))
+
+
+def test_a_cycle_through_many_versions_of_a_key_is_cut_down_to_its_ends():
+    updates = " | ".join(f"A r x {n}, w x {n + 1}" for n in range(30))
+    verdict = judged(f"{updates} | A r x 30, w x 31, w y 1 | B r x 0, r y 1")
+    assert (verdict.anomaly, list(verdict.why_no_more.transactions)) == ("read skew", [30, 31])
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_violation_that_only_the_search_finds_is_cut_down(seed):
+    history = simulation.simulated(simulation.compare_and_set, 600, seed=seed)
+    middle = max(each.answered for each in history) + 10
+    both_win = [
+        Transaction("A", [("write", "x", 1)], middle, middle + 1),
+        Transaction("A", [("read", "x", 1), ("write", "x", 2)], middle + 2, middle + 5),
+        Transaction("B", [("read", "x", 1), ("write", "x", 3)], middle + 2, middle + 5),
+    ]
+    verdict = decide(history + both_win, "transactions")
+    assert verdict.why_no_more.promise == STRICT
+    assert {601, 602} <= verdict.why_no_more.transactions.keys() <= {600, 601, 602}
+
+
+def test_a_violation_without_a_name_has_the_reads_that_nothing_explains():
+    noise = " | ".join(f"C r y {n}, w y {n + 1}" for n in range(40))
+    verdict = judged(f"{noise} | A w x 1; B w x 2; C w x 1; D w x 2 | E r x 1; F r x 2")
+    assert verdict.summary == "The history is serializable in each client's order, but is not strictly serializable"
+    assert [each.process for each in verdict.why_no_more.transactions.values()] == ["C", "D", "E", "F"]
+
+
+@pytest.mark.parametrize(
+    ("work", "options", "strongest"),
+    [
+        (simulation.lists, {"timeouts": 0.05}, STRICT),
+        (simulation.read_modify_write, {"snapshots": True, "timeouts": 0.05}, SNAPSHOT),
+        (simulation.bank, {}, STRICT),
+        (simulation.compare_and_set, {"timeouts": 0.05}, STRICT),
+    ],
+)
+def test_long_histories_are_decided_in_steps_that_grow_with_their_length(work, options, strongest, monkeypatch):
+    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    verdict = decide(simulation.simulated(work, 2000, **options), "transactions")
+    assert verdict.strongest == strongest
+    assert len(str(verdict)) < 900
+
+
+def test_a_search_that_gives_up_says_unknown_and_how_to_avoid_that(monkeypatch):
+    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    monkeypatch.setattr(search, "STEPS_PER_CALL", 0)
+    verdict = judged("A w x 1 | B r x 1")
+    assert (bool(verdict), verdict.strongest, verdict.unknown) == (False, "unknown", LEVELS[:4])
+    assert verdict.summary.startswith("The history keeps read committed, and it is unknown whether it is strictly")
+    assert "never write a value twice" in str(verdict)
+
+
+# Lost data
+
+
+@pytest.mark.parametrize(
+    ("text", "lost", "said"),
+    [
+        ("A a log 1 | A a log 2 | A a log 3 ? | B r log 1 .", 1, "lacks 1 of 2 acknowledged writes: 2 in log"),
+        ("A a log 1 | B r log 1 . | A a log 2", 0, "no loss among 1 acknowledged write."),
+        (
+            "A r x 0, w x 1 | A r x 1, w x 2 | A r x 2, w x 3 | B r x 1 .",
+            2,
+            "at least 2 of 3 acknowledged writes: x = 2",
+        ),
+        ("A r x 0, w x 1; B r x 0, w x 1 | A r x 1, w x 2 | C r x 2 .", 1, "at least 1 of 3"),
+        ("A w x 1 | B w x 2 | C r x 2 .", 0, "no loss"),
+        ("A w x 1; B w x 2 | C r x 1 .", 0, "no loss"),
+        ("A w x 1 | B w x 2 | C r x 1 .; D r x 2 .", 1, "the final read of C lacks"),
+        ("A w x 1 ? | B w x 2 | C r x 1 .", 0, "no loss"),
+        ("A w seat 1 | C r seat - .", 1, "seat = 1"),
+        ("A w x 1 | C r x 0", None, "stale read"),
+        ("A w x 1 | C r x 0 ! | C r x 1", None, "strictly serializable"),
+    ],
+)
+def test_a_final_read_counts_the_acknowledged_writes_that_it_lacks(text, lost, said):
+    verdict = judged(text)
+    assert verdict.lost == lost
+    assert said in str(verdict)
+    assert verdict.summary.startswith("Data is lost") == bool(lost)
+    assert verdict.table().lost.sum() == (lost or 0)
+
+
+def test_no_write_is_called_lost_in_a_history_that_is_strictly_serializable():
+    losses = 0
+    for seed, verdict in seeded(1500):
+        chance = Random(seed)
+        state = dict.fromkeys("xyz") | dict(verdict.initial)
+        for each in chance.sample(verdict.transactions, chance.randint(1, len(verdict.transactions))):
+            for op, key, value in each.steps:
+                if op != "read":
+                    state[key] = value if op == "write" else (*(state[key] or ()), value)
+        final = Transaction("auditor", [("read", *pair) for pair in state.items()], 100, 101, final=True)
+        audited = decide([*verdict.transactions, final], "transactions", initial=verdict.initial)
+        if audited.lost:
+            losses += 1
+            assert not keeps(audited.transactions, audited.initial, STRICT), seed
+            assert audited.levels[STRICT] is not True
+    assert losses > 200
+
+
+# Refusals
+
+
+@pytest.mark.parametrize(
+    ("history", "said"),
+    [
+        (story("A r z 5, w z 6"), "no transaction has written that.*`initial`"),
+        (story("A r x 1, w x 1"), "only the same transaction writes"),
+        (story("A w x 1, r x 0"), "had changed that key before"),
+        (story("A a log 1; B a log 2, r log 1"), "had changed that key before"),
+        (story("A a log 1; B r log 1 2"), "read 2 from log"),
+        (story("A a log 1; B a log 1"), "twice"),
+        (story("A a x 1"), "has a first value"),
+        (story("A a log 1; B w log 2"), "is also written"),
+        (story("A a z 1; B r z 1"), "z is a list"),
+        (story("A w x 1; A w x 2"), "two transactions at once"),
+        (story("A w x 1, w y 1 | B r x 1 ."), "no final read tells y"),
+        (story("A w x 1 ."), "only reads"),
+        ([Transaction("A", [("read", "x", (0,))], 0, 1)], "look like 0"),
+        ([Transaction("A", [("read", "1", None), ("write", 1, 1)], 0, 1)], "both the key '1' and the key 1"),
+        ([Transaction("A", [("write", "x", float("nan"))], 0, 1)], "cannot be compared"),
+        ([Transaction("A", [("add", "x", 1)], 0, 1)], "triples"),
+        ([Transaction("A", [], 0, 1, "ok")], "outcome must be"),
+        ([Transaction("A", [], 0, None)], "answered is None"),
+        ([Transaction("A", [], 1, 0)], "one clock"),
+        ([Transaction(("A", 1), [], 0, 1)], "by a string"),
+        ([("A", [], 0, 1)], "Give each as Transaction"),
+        ([], "no transaction"),
+        (repeat(Transaction("A", [], 0, 1)), "more than 50,000 transactions"),
+    ],
+)
+def test_a_mistake_in_the_record_is_refused_and_gets_no_verdict(history, said):
+    with pytest.raises(BadInput, match=said):
+        decide(history, "transactions", initial=ZEROS)
+
+
+@pytest.mark.parametrize("limit", ["MOST_STEPS_TOLD", "MOST_VALUES", "MOST_ATTEMPTS"])
+def test_each_limit_is_refused(limit, monkeypatch):
+    monkeypatch.setattr(refusals, limit, 1)
+    with pytest.raises(BadInput, match="more than 1 "):
+        judged("A w x 1 !; B w x 2 !")
