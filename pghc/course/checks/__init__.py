@@ -35,6 +35,7 @@ from pghc.course.checks.lesson_16_simulation import raft_invariant, raft_simulat
 from pghc.course.checks.lesson_17_quorums.linearizability import linearizability
 from pghc.course.checks.lesson_17_quorums.quorum_read import quorum_read
 from pghc.course.checks.lesson_18_two_phase_commit import commit_decision, commit_recovery
+from pghc.course.checks.lesson_19_isolation import read_set_certification, write_set_certification
 from pghc.course.checks.project_raft import raft_project
 from pghc.course.raft.processes.servers import raft_servers
 
@@ -65,6 +66,7 @@ __all__ = [
     "raft_servers",
     "raft_simulation",
     "raft_vote",
+    "read_set_certification",
     "replica_read",
     "retries",
     "take_number",
@@ -73,5 +75,6 @@ __all__ = [
     "vector_clocks",
     "visible",
     "wait_for",
+    "write_set_certification",
     "wrong_entries",
 ]
