@@ -480,7 +480,8 @@ def read_records(connection: Connection, region: str, table: str) -> list[Traced
                 from pghc.arrival where relation in ({FAMILY}) or operation = 'TRACE' order by ms"""
     records = [TracedChange(*record) for record in connection.execute(query.encode(), [name])]
     if not _is_complete(records):
-        _log.warning("%s has lost its times for %s, because its primary has crashed or was replaced.", region, name)
+        cause = "because its primary has crashed or was replaced. Only figures and `writes` need these times"
+        _log.warning("%s has lost its times for %s, %s.", region, name, cause)
     return records
 
 

@@ -80,7 +80,7 @@ def checked_writes(messages: Iterable[Message], regions: Sequence[str]) -> list[
             raise BadInput(f"{write!r} cannot be judged", remedy)
         if write.unrecorded:
             what = f"{' and '.join(sorted(write.unrecorded))} lost times in a crash, so the order cannot be judged"
-            raise BadInput(what, "Repeat the experiment in a new database.")
+            raise BadInput(what, "Repeat the experiment in a new database, and kill no primary.")
     return with_unique_labels(writes)
 
 

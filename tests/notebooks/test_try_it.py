@@ -88,3 +88,9 @@ def test_18_a_stored_decision_is_carried_out_once(up_to_try_it):
     last_row = up_to_try_it("18-two-phase-commit").variant("recovered", "run(slow, 2)", "run(slow, 3)").splitlines()[-1]
     assert last_row.startswith("stalls after “the decision is commit”")
     assert last_row.split()[-2:] == ["130", "70"]
+
+
+def test_19_the_first_of_two_writers_of_a_key_wins(up_to_try_it):
+    said = up_to_try_it("19-isolation").try_it()
+    assert said.count("('standing', 6)") == 3
+    assert "strictly serializable.\nTransactions: 1 committed, 1 failed" in said

@@ -109,7 +109,9 @@ def _play(certify: Certify, rule: Rule, log: Sequence[Entry]) -> None:
             since = f"no committed entry after its snapshot has changed a key that it {which}"
             raise wrong(f"You abort entry {position}, although {since}.")
         if commits and (key := next(filter(conflicts.__contains__, rule.must_abort(entry)), None)):
-            what = f"You commit entry {position}, although entry {conflicts[key]} has changed {key!r} after its snapshot."
+            what = (
+                f"You commit entry {position}, although entry {conflicts[key]} has changed {key!r} after its snapshot."
+            )
             raise _with_anomaly(wrong(what), rule.level, log[:position], decisions)
         if commits:
             changed |= dict.fromkeys(entry.writes, position)
@@ -124,7 +126,9 @@ def _as_given(entry: Entry, position: int) -> dict[str, Any]:
 def _wrong(log: Sequence[Entry], decisions: Sequence[bool], what: str) -> Wrong:
     outcomes = [*(" → commit" if commits else " → abort" for commits in decisions), ""]
     lines = [f"  {position}: {entry}{outcomes[position - 1]}" for position, entry in enumerate(log, 1)]
-    return Wrong("\n".join([what, "The log:" if len(lines) <= MOST_SHOWN else "The end of the log:", *lines[-MOST_SHOWN:]]))
+    return Wrong(
+        "\n".join([what, "The log:" if len(lines) <= MOST_SHOWN else "The end of the log:", *lines[-MOST_SHOWN:]])
+    )
 
 
 def _with_anomaly(wrong: Wrong, level: Level, log: Sequence[Entry], decisions: Sequence[bool]) -> Wrong:

@@ -40,7 +40,7 @@ def lost_writes(
     writes = [each for each in operations if each.op != "read"]
     acknowledged: set[Operation] = set()
     lacking: dict[Operation, Operation] = {}
-    readers = {}
+    readers: dict[str, None] = {}
     for read in finals:
         earlier = [write for write in writes if write.before(read)]
         acknowledged.update(earlier)

@@ -211,5 +211,3 @@ class Search:
         del self._ready[bisect_left(self._ready, self._rank[n])]
         for pair in self._effects[n].reads:
             self._waiting[pair].remove(n)
-
-

@@ -47,7 +47,8 @@ def _is_single(value: object) -> bool:
 
 def _has_equal_copies(value: Any) -> bool:
     """False for NaN, and for an object that equals only itself, such as a cursor."""
-    if type(value).__eq__ is object.__eq__:
+    equality: object = type(value).__eq__
+    if equality is object.__eq__:
         return isinstance(value, Enum)
     try:
         hash(value)

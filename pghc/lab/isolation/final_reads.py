@@ -37,7 +37,7 @@ def lost_writes(facts: Facts) -> tuple[Loss | None, frozenset[int]]:
             raise BadInput(what, "Tell each key, also one whose row is missing: `t.read(key, None)`.")
     acknowledged: set[Write] = set()
     lost: set[Write] = set()
-    readers = {}
+    readers: dict[str, None] = {}
     for final in finals:
         for _, key, value in final.steps:
             earlier = [(n, step) for n, step in writes.get(key, ()) if facts.ends[n] < final.invoked]

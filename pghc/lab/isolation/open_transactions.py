@@ -135,7 +135,8 @@ class OpenTransaction:
         believes it, so it must wait for the commit.
         """
         self._begin_commit_once()
-        if not callable(call):
+        given: object = call  # a user's, of any type
+        if not callable(given):
             remedy = "Pass a function, such as `lambda: connection.execute(...).rowcount == 1`."
             raise self._misuse("has committed before the history could see it", remedy)
         self._is_open = False

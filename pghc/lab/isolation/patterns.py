@@ -64,9 +64,10 @@ def stale_read(facts: Facts) -> Anomaly | None:
     last_begun = {key: list(accumulate(those, max)) for key, those in changes.items()}  # numbers follow the starts
     last_end = {pair: list(accumulate((ends[n] for n in those), max)) for pair, those in facts.writers.items()}
     for n in sorted(facts.sure):
+        began: float = transactions[n].invoked
         for pair in facts.effects[n].reads:
             key = pair[0]
-            ended = bisect_left(changes[key], transactions[n].invoked, key=ends.__getitem__)
+            ended = bisect_left(changes[key], began, key=ends.__getitem__)
             if not ended:
                 continue
             sources = bisect_right(facts.writers.get(pair, ()), ends[n], key=lambda m: transactions[m].invoked)

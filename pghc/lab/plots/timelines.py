@@ -76,7 +76,7 @@ def of_transactions(verdict: Levels) -> Plot:
         is_write = any(step.op != "read" for step in each.steps)
         calls.append(_Call(each.process, is_write, each.invoked, each.answered or each.invoked, fates[n]))
     return _timeline(
-        calls, verdict.faults, verdict.summary, "transactions that told a write above each line, others below"
+        calls, verdict.faults, verdict.summary, "above each line the transactions that write, below it the others"
     )
 
 

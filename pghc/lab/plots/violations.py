@@ -55,7 +55,7 @@ def _ring(count: int, row: float) -> list[Position]:
 def _caption(violation: Violation, drawn: int) -> str:
     text = f"{violation.title}."
     if drawn < len(violation.transactions):
-        text += f" {drawn} of {len(violation.transactions):,} transactions are drawn."
+        text += f"\n{drawn} of {len(violation.transactions):,} transactions are drawn."
     return f"{text}\nAn arrow means “must come before”." if violation.dependencies else text
 
 

@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 import matplotlib
 import pytest
 
-from pghc import Lab
+from pghc import History, Lab
 from tests.helpers import ROOT
 
 
@@ -52,3 +52,16 @@ def test_a_figure_is_saved_as_wide_as_a_slide(lab, tmp_path, monkeypatch):
         play("teaching.md", "savefig", {"lab": lab, "matplotlib": matplotlib})
     width = ET.parse("slide.svg").getroot().get("width")  # noqa: S314 (our own figure)
     assert float(width.removesuffix("pt")) >= 13 * 72
+
+
+@pytest.mark.parametrize("section", ["Transactions", "One object", "Lost data"])
+def test_the_manuals_example_prints_what_the_page_says(cluster, capsys, section):
+    text = (ROOT / "docs/lab/histories.md").read_text().partition(f"## {section}")[2]
+    code, said = re.search(r"```python\n(.*?)```\s+```text\n(.*?)```", text, re.DOTALL).groups()
+    exec(code, {"lab": Lab(cluster)})  # noqa: S102 (the manual's own text)
+    assert said in capsys.readouterr().out
+
+
+def test_of_two_compare_and_sets_on_one_primary_the_second_fails(lab):
+    verdict = play("histories.md", "TAKE", {"lab": lab, "History": History})["history"].decide()
+    assert (bool(verdict), verdict.counts) == (True, {"committed": 1, "failed": 1, "unknown": 0})

@@ -1,16 +1,16 @@
 """`History` on real servers: what it records of plain psycopg, and what `decide` makes of it."""
 
-import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 
 import psycopg
 import pytest
+from psycopg.rows import dict_row
 
 from pghc import History, Lab
 from pghc.errors import BadInput
-from tests.helpers import ROOT
 from tests.helpers.waiting import until
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
@@ -39,13 +39,6 @@ def read(history, process, connection):
     return history.read(process, lambda: connection.execute("select id from item"))
 
 
-def test_the_manuals_example_prints_what_the_page_says(cluster, capsys):
-    section = (ROOT / "docs/lab/database.md").read_text().partition("## Judge your own")[2]
-    code, said = re.search(r"```python\n(.*?)```\s+```text\n(.*?)```", section, re.DOTALL).groups()
-    exec(code, {"lab": Lab(cluster)})  # noqa: S102 (the manual's own text)
-    assert capsys.readouterr().out == said
-
-
 def test_many_threads_on_one_primary_are_linearizable(db):
     history = History("set")
 
@@ -58,7 +51,7 @@ def test_many_threads_on_one_primary_are_linearizable(db):
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(client, range(8)))
     kept = history.decide()
-    assert (str(kept), len(kept.operations)) == ("linearizable", 400)
+    assert (kept.summary, len(kept.operations)) == ("linearizable", 400)
 
 
 def test_two_primaries_whose_links_are_held_show_a_long_fork(db):
@@ -91,7 +84,10 @@ def test_a_write_that_postgres_has_refused_or_that_changed_nothing_has_failed(db
         assert history.write("Bob", 3, lambda: hasty.execute("insert into item select 3 from pg_sleep(60)")) is False
     read(history, "Bob", db[US])
     kept = history.decide()
-    assert str(kept) == "linearizable; 2 operations were judged, 3 failed, and 0 got no answer"
+    assert (
+        str(kept) == "linearizable; 2 operations were judged as reads and unconditional writes of one set, "
+        "3 failed, and 0 got no answer"
+    )
     errors = [error.partition(":")[0] for error in kept.table().query("outcome == 'failed'").error]
     assert errors == ["UniqueViolation", "no row was changed", "QueryCanceled"]
 
@@ -136,3 +132,150 @@ def test_a_read_of_several_columns_is_refused(db):
     add(history := History("set"), "Alice", db[US], 1)
     with pytest.raises(BadInput, match="rows of 2 columns"):
         history.read("Bob", lambda: db[US].execute("select id, id from item"))
+
+
+def test_rows_of_one_column_may_be_dictionaries(db):
+    add(history := History("set"), "Alice", db[US], 1)
+    assert history.read("Bob", lambda: db[US].cursor(row_factory=dict_row).execute("select id from item")) == (1,)
+
+
+def with_a_closed_cursor(db):
+    with db[US].cursor() as cursor:
+        return cursor.execute("update item set id = 1 where id = 9")
+
+
+def with_a_failed_check(db):
+    transaction = db.zookeeper(US).transaction()
+    transaction.check("/missing", 0)
+    return transaction.commit()
+
+
+@pytest.mark.parametrize(
+    ("write", "said"),
+    [
+        (with_a_closed_cursor, "closed cursor"),
+        (lambda db: db[US].execute("update item set id = 9; insert into item values (1)"), "several results"),
+        (lambda db: db[US].cursor(), "has not waited"),
+        (lambda db: db.zookeeper(US).exists_async("/"), "has not waited"),
+        (lambda db: db.zookeeper(US).transaction(), "has not waited"),
+        (lambda db: db[US].transaction(), "has not waited"),
+        (with_a_failed_check, "has returned NoNodeError"),
+    ],
+)
+def test_a_result_that_does_not_tell_the_outcome_is_refused_and_blames_no_server(db, write, said):
+    history = History("set")
+    with pytest.raises(BadInput, match=said):
+        history.write("Alice", 1, lambda: write(db))
+    read(history, "Alice", db[US])
+    assert history.decide()
+
+
+def test_a_value_that_a_failed_write_has_stored_points_to_the_rule(db):
+    history = History("set")
+    stores = "with new as (insert into item values (1)) update item set id = 2 where false"
+    assert history.write("Alice", 1, lambda: db[US].execute(stores)) is False
+    history.write("Alice", 3, lambda: db[US].cursor().executemany("insert into item values (%s)", [[3]]))
+    read(history, "Alice", db[US])
+    assert "the write of 1 counts as failed (no row was changed)" in str(history.decide())
+
+
+# Transactions
+
+
+def insert(t, sql, value):
+    t.read("row", None)
+    sql.execute("insert into item values (%s)", [t.write("row", value)])
+
+
+def blocks(db):
+    return {
+        "plain": db[US].transaction,
+        "ordered": db.writer(US).transaction,
+        "batched": db.batch_writer(US).transaction,
+    }
+
+
+@pytest.mark.parametrize("kind", ["plain", "ordered", "batched"])
+def test_a_transaction_has_failed_unless_its_commit_has_begun(db, kind):
+    history, block = History(), blocks(db)[kind]
+    for error in (psycopg.Rollback(), TimeoutError("slow"), ValueError()):
+        with suppress(ValueError), history.transaction("Alice") as t, t.around(block()) as sql:
+            insert(t, sql, 1)
+            raise error
+    with history.transaction("Alice") as t, t.around(block()) as sql:
+        insert(t, sql, 1)
+    assert [each.outcome for each in history.transactions] == ["failed", "failed", "failed", "committed"]
+    assert history.decide()
+
+
+@pytest.mark.parametrize(
+    ("at_commit", "outcome"), [("pg_terminate_backend(pg_backend_pid())", "unknown"), ("1 / 0", "failed")]
+)
+def test_a_commit_that_is_refused_has_failed_and_one_without_an_answer_is_unknown(db, at_commit, outcome):
+    history = History()
+    with db.connect(US) as doomed, suppress(psycopg.errors.DivisionByZero):
+        doomed.execute(f"""
+            create temporary table note (n int);
+            create function pg_temp.fail() returns trigger language plpgsql
+                as 'begin perform {at_commit}; perform pg_sleep(1); return null; end';
+            create constraint trigger fail after insert on note initially deferred
+                for each row execute function pg_temp.fail()""")
+        with history.transaction("Alice") as t, t.around(doomed.transaction()):
+            doomed.execute("insert into note values (%s)", [t.write("note", 1)])
+    assert t.outcome == outcome
+
+
+def catching_an_error(t, sql):
+    with t.around(sql.transaction()), suppress(psycopg.errors.DivisionByZero):
+        insert(t, sql, 1)
+        sql.execute("select 1 / 0")
+
+
+def committing_itself(t, sql):
+    with t.around(sql.transaction()):
+        insert(t, sql, 1)
+        sql.execute("commit")
+
+
+def in_a_savepoint(t, sql):
+    with sql.transaction(), t.around(sql.transaction()):
+        insert(t, sql, 1)
+
+
+def never_committing(t, sql):
+    with t.around(sql.transaction(force_rollback=True)):
+        insert(t, sql, 1)
+
+
+def around_a_cursor(t, sql):
+    with t.around(sql.cursor()):
+        insert(t, sql, 1)
+
+
+def telling_too_late(t, sql):
+    with t.around(sql.transaction()):
+        sql.execute("insert into item values (1)")
+    t.write("row", 1)
+
+
+@pytest.mark.parametrize(
+    ("misuse", "said"),
+    [
+        (catching_an_error, "ended before its block"),
+        (committing_itself, "ended before its block"),
+        (in_a_savepoint, "does not commit"),
+        (never_committing, "does not commit"),
+        (around_a_cursor, "has passed a Cursor"),
+        (telling_too_late, "after the commit began"),
+        (lambda t, sql: insert(t, sql, 1), "did not see"),
+        (lambda t, sql: t.commit(lambda: sql.execute("select")), "Return True or False"),
+        (lambda t, sql: t.commit(sql.execute("select").rowcount == 1), "Pass a function"),
+        (lambda t, sql: t.read("row", sql.execute("select")), "fetch it first"),
+    ],
+)
+def test_a_misuse_is_refused_at_once_and_its_history_gets_no_verdict(db, misuse, said):
+    history = History()
+    with db.connect(US) as sql, pytest.raises(BadInput, match=said), history.transaction("Alice") as t:
+        misuse(t, sql)
+    with pytest.raises(BadInput, match=f"cannot be judged.*{said}"):
+        history.decide()

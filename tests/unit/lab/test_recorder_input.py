@@ -1,13 +1,19 @@
 """`History` takes what a reader's function returns only if its meaning is clear, and hides no mistake."""
 
 import time
+from datetime import date
+from decimal import Decimal
+from uuid import UUID
 
+import numpy as np
 import psycopg
 import pytest
 from kazoo.exceptions import BadVersionError, ConnectionLoss
 
 from pghc import History, MaybeCommitted, NotCommitted
 from pghc.errors import BadInput, Unavailable
+from pghc.lab.consistency import operations
+from pghc.lab.isolation import refusals
 
 
 def raising(error):
@@ -36,7 +42,7 @@ def test_a_read_may_return_values_or_rows_of_one_column(kind, result, values):
 
 @pytest.mark.parametrize(
     ("kind", "result"),
-    [("list", {"a"}), ("list", "ab"), ("set", None), ("set", {"a": 1}), ("register", b"1"), ("register", [1, 2])],
+    [("list", {"a"}), ("list", "ab"), ("set", None), ("set", {"a": 1}), ("register", object()), ("register", [1, 2])],
 )
 def test_a_result_of_no_clear_meaning_is_refused_and_is_not_judged(kind, result):
     history = History(kind)
@@ -88,8 +94,8 @@ def test_an_operation_lasts_from_before_its_call_to_after_it():
 
 def test_a_bad_write_is_refused_before_it_runs():
     history = History("set")
-    with pytest.raises(BadInput, match="strings or integers"):
-        history.write("Alice", 1.5, pytest.fail)
+    with pytest.raises(BadInput, match="single value"):
+        history.write("Alice", [1], pytest.fail)
     with pytest.raises(BadInput, match="Pass a function"):
         history.write("Alice", 1, None)
     assert history.operations == []
@@ -104,3 +110,155 @@ def test_a_history_whose_reads_or_writes_have_all_failed_gets_no_verdict():
     history.read("Bob", list)
     with pytest.raises(BadInput, match="no add to judge"):
         history.decide()
+
+
+@pytest.mark.parametrize("value", [b"7", UUID(int=7), Decimal("7.5"), 7.5, date(2027, 1, 7), True])
+@pytest.mark.parametrize("kind", ["set", "register"])
+def test_ordinary_values_work(kind, value):
+    history = History(kind)
+    history.write("Alice", value, list)
+    assert history.read("Bob", lambda: value if kind == "register" else [(value,)]) == (value,)
+    assert history.decide()
+
+
+@pytest.mark.parametrize("read", [b"7", "7"])
+def test_the_same_value_in_another_type_is_refused(read):
+    history = History("register")
+    history.write("Alice", 7, list)
+    history.read("Bob", lambda: read)
+    with pytest.raises(BadInput, match="the same type"):
+        history.decide()
+
+
+@pytest.mark.parametrize(
+    ("result", "done"), [(True, True), (False, False), (np.False_, False), (None, True), ("/node", True)]
+)
+def test_a_function_can_say_whether_it_has_written(result, done):
+    history = History("set")
+    assert history.write("Alice", 1, lambda: result) is done
+    assert len(history.operations) == (1 if done else 0)
+
+
+def recorded(kind, *calls):
+    """A number is a write, and a list a read. The last read is final."""
+    history = History(kind)
+    for place, call in enumerate(calls, 1):
+        if isinstance(call, int):
+            history.write("Alice", call, list)
+        else:
+            history.read("Bob", lambda call=call: call, final=place == len(calls))
+    return history.decide()
+
+
+def test_a_write_that_the_final_read_lacks_is_lost_and_one_that_arrives_late_is_not():
+    lost, late = recorded("set", 1, 2, 3, [2], [2]), recorded("set", 1, 2, [], [1, 2])
+    assert lost.summary == "data is lost, because the final read of Bob lacks 2 of 3 acknowledged writes: 1 and 3"
+    assert (lost.lost, lost.table().lost.tolist()) == (2, [True, False, True, False, False])
+    assert recorded("set", 1, 2, [1]).why_no_more.anomaly == "lost write"
+    assert lost.plot().heading.startswith("Data is lost")
+    assert "2 lost" in lost.timeline().alt
+    assert (late.lost, late.why_no_more.anomaly) == (0, "stale read")
+    assert "lost" not in str(late)
+    assert recorded("set", [], 1).lost is None
+
+
+def test_a_register_has_lost_only_the_writes_after_its_final_value():
+    assert [recorded("register", 1, 2, 3, [value]).lost for value in (None, 1, 3)] == [3, 2, 0]
+
+
+def test_a_limit_is_met_while_recording_and_the_history_can_still_be_judged(monkeypatch):
+    monkeypatch.setattr(operations, "MOST_OPERATIONS", 3)
+    monkeypatch.setattr(operations, "MOST_VALUES", 1)
+    history = History("set")
+    history.write("Alice", 0, lambda: False)
+    history.write("Alice", 1, list)
+    with pytest.raises(BadInput, match="100,000 values were read, but never written"):
+        history.read("Bob", lambda: range(2, 100_002))
+    history.read("Bob", lambda: [1])
+    with pytest.raises(BadInput, match="more than 1 values"):
+        history.read("Bob", lambda: [1])
+    history.write("Alice", 2, list)
+    with pytest.raises(BadInput, match="more than 3 operations"):
+        history.write("Alice", 3, pytest.fail)
+    assert history.decide()
+
+
+# Transactions
+
+
+def add_one(history, process, n, commit=lambda: True):
+    with history.transaction(process) as t:
+        t.write("n", t.read("n", n) + 1)
+        t.commit(commit)
+    return t.outcome
+
+
+@pytest.mark.parametrize(
+    ("commit", "outcome"),
+    [(lambda: False, "failed"), (raising(NotCommitted()), "failed"), (raising(MaybeCommitted()), "unknown")],
+)
+def test_a_commit_tells_whether_its_transaction_may_have_happened(commit, outcome):
+    history = History(initial={"n": 0})
+    assert add_one(history, "Alice", 0, commit) == outcome
+    assert add_one(history, "Alice", 1) == "committed"
+    assert history.decide().anomaly == ("aborted read" if outcome == "failed" else "")
+
+
+def test_a_transaction_in_flight_is_unknown_and_its_process_can_begin_no_other():
+    history = History(initial={"n": 0})
+    with history.transaction("Alice") as t:
+        t.write("n", 1)
+        add_one(history, "Bob", 1)
+        assert history.decide().counts == {"committed": 1, "failed": 0, "unknown": 1}
+        with pytest.raises(BadInput, match="two transactions at once"):
+            add_one(history, "Alice", 2)
+        t.commit(lambda: True)
+    with pytest.raises(BadInput, match="cannot be judged"):
+        history.decide()
+
+
+def test_a_value_is_recorded_as_it_was_when_it_was_told():
+    history, value = History(initial={"cart": {"seats": []}}), {"seats": []}
+    with history.transaction("Alice") as t:
+        t.read("cart", value)["seats"].append(np.int64(7))
+        t.write("cart", value)
+        t.commit(lambda: True)
+    with history.transaction("auditor", final=True) as t:
+        t.read("cart", {"seats": [7]})
+    verdict = history.decide()
+    assert (bool(verdict), verdict.lost) == (True, 0)
+
+
+def test_the_limit_of_transactions_is_met_while_recording_and_does_not_count_failures(monkeypatch):
+    monkeypatch.setattr(refusals, "MOST_OPERATIONS", 2)
+    history = History(initial={"n": 0})
+    for n, commits in [(0, False), (0, True), (1, False), (1, True)]:
+        add_one(history, "Alice", n, lambda commits=commits: commits)
+    with pytest.raises(BadInput, match="more than 2 transactions"):
+        add_one(history, "Alice", 2, pytest.fail)
+    assert history.decide()
+
+
+def test_transactions_without_a_committed_read_or_write_get_no_verdict():
+    history = History(initial={"n": 0})
+    add_one(history, "Alice", 0, raising(NotCommitted("no quorum")))
+    with pytest.raises(BadInput, match=r"no read has committed.*no quorum"):
+        history.decide()
+    with history.transaction("Bob") as t:
+        t.read("n", 0)
+    with pytest.raises(BadInput, match="no write has committed"):
+        history.decide()
+
+
+@pytest.mark.parametrize(
+    ("call", "said"),
+    [
+        (lambda: History({"n": 0}), "need their keyword"),
+        (lambda: History(initial=0), "names no keys"),
+        (lambda: History().write("Alice", 1, pytest.fail), "name the kind"),
+        (lambda: History("set").transaction("Alice"), "has no transactions"),
+    ],
+)
+def test_the_two_kinds_of_history_are_not_mixed(call, said):
+    with pytest.raises(BadInput, match=said):
+        call()

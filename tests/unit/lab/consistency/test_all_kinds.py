@@ -244,3 +244,16 @@ def test_the_table_has_milliseconds_and_keeps_integers():
     assert math.isnan(table.answered_ms[0])
     assert table.loc[1, ["returned", "invoked_ms", "answered_ms"]].tolist() == [(7,), 2, 4]
     assert table.outcome.tolist() == ["no answer", "ok"]
+
+
+def test_a_stale_read_is_named_and_drawn_although_its_value_is_written_again_later():
+    later = ", ".join(f"p + {'ab'[n % 2]}" for n in range(40))
+    kept = decide(story("register", f"p + a, p + b, q : a, {later}"), "register")
+    assert kept.why_no_more.anomaly == "stale read"
+    assert kept.why_no_more.explanation.startswith("p wrote a; p wrote b; q read a; ")
+    assert "reads a" in [text.get_text() for text in kept.plot().axes[0].texts]
+
+
+def test_the_search_of_a_register_takes_steps_in_proportion_to_its_length(monkeypatch):
+    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    assert decide(served(Random(2), "register", 3000, 5, distinct=5), "register")

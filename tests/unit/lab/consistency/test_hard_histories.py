@@ -28,7 +28,7 @@ def test_a_read_from_pandas_or_numpy_is_recorded_by_its_values(kind, result):
 
 
 @pytest.mark.parametrize("result", [pd.DataFrame({"id": [7], "name": ["x"]}), bytearray(b"7"), memoryview(b"7")])
-def test_a_read_of_several_columns_or_of_bytes_is_refused(result):
+def test_a_set_is_not_read_from_several_columns_or_from_bytes(result):
     with pytest.raises(BadInput):
         History("set").read("Bob", lambda: result)
 

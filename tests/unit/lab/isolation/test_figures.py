@@ -1,0 +1,71 @@
+"""The figures of judged transactions: the cycle of a violation, and the whole history with its faults."""
+
+import time
+
+import pytest
+
+from benchmarks import isolation as simulation
+from pghc import History, MaybeCommitted, Transaction, decide
+from pghc.cluster.faults import recent
+from pghc.errors import BadInput
+from tests.helpers.transactions import story
+
+
+def texts_of(plot):
+    return [text.get_text().replace("\n", " ") for text in plot.axes[0].texts if text.get_text()]
+
+
+def test_a_cycle_has_a_box_with_keys_and_values_for_each_transaction_and_an_arrow_for_each_reason():
+    verdict = decide(story("A w x 1; B w y 1; C r x 1, r y -; D r x -, r y 1"), "transactions")
+    plot = verdict.plot()
+    assert plot.heading == "The history keeps read committed, but breaks snapshot isolation: it has a long fork"
+    assert [text for text in texts_of(plot) if ":" in text] == [
+        *["T0: A", "T2: C", "T1: B", "T3: D"],
+        "wr: T2 saw T0's write x = 1",
+        "rw: T2 did not see T1's write y = 1",
+        "wr: T3 saw T1's write y = 1",
+        "rw: T3 did not see T0's write x = 1",
+    ]
+    assert "read y = None" in texts_of(plot)
+
+
+def test_of_a_long_cycle_only_the_beginning_is_drawn_and_told():
+    ring = [Transaction(f"P{n}", [("read", n, None), ("write", (n + 1) % 30, 1)], 0, 1) for n in range(30)]
+    verdict = decide(ring, "transactions")
+    assert "8 of 30 transactions are drawn" in verdict.plot().axes[0].get_title()
+    assert "22 more transactions" in str(verdict)
+    assert verdict.table().violates.all()
+
+
+def test_a_users_text_stays_text():
+    steps = [("read", "<b>$_$", None), ("write", "<b>$_$", "<i>")]
+    verdict = decide([Transaction("<u>", steps, 0, 1), Transaction("$a_$", steps, 0, 1)], "transactions")
+    assert not [tag for tag in ("<b>$", "<i>", "<u>") if tag in verdict._repr_html_() + verdict.plot().html()]
+    assert verdict.timeline().html()
+
+
+def test_the_timeline_marks_each_outcome_and_shades_only_the_faults_of_its_time():
+    def lose_the_answer():
+        raise MaybeCommitted
+
+    with recent.noting("kill before"):
+        history = History(initial={"n": 0})
+    with recent.noting("cut meanwhile"):
+        for commit in (lambda: False, lose_the_answer, lambda: True):
+            with history.transaction("Alice") as t:
+                t.write("n", t.read("n", 0) + time.monotonic_ns())
+                t.commit(commit)
+    with recent.noting("kill after"):
+        plot = history.decide().plot()
+    assert plot.heading == "The history is strictly serializable"
+    legend = [text.get_text() for text in plot.legends[0].texts]
+    assert legend == ["succeeded (1)", "failed (1)", "no answer (1)", "a fault and its repair"]
+    assert texts_of(plot) == ["cut meanwhile"]
+
+
+def test_a_timeline_has_few_artists_for_many_calls_and_refuses_too_many_processes():
+    history = simulation.simulated(simulation.read_modify_write, 2000, snapshots=True)
+    [axes] = decide(history, "transactions").timeline().axes
+    assert len(axes.lines) + len(axes.collections) < 10
+    with pytest.raises(BadInput, match="2,000 processes are too many"):
+        decide([each._replace(process=str(n)) for n, each in enumerate(history)], "transactions").timeline()
