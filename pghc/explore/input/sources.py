@@ -32,6 +32,7 @@ Source = str | os.PathLike[str] | Mapping[str, str | Function]
 
 #: Statements that the server's own guard against DDL does not see.
 _UNJUDGED = r"(?:alter (?:role|user|database|system)|cluster|copy|prepare transaction)\b"
+_CHANGES_ROWS = r"(?:with\b.*\b)?(?:update|delete|merge)\b"
 
 
 @dataclass(frozen=True)
@@ -86,6 +87,7 @@ class _SourceSorter:
         self.transactions: list[Transaction] = []
         self.settings: list[ExploreSettings] = []
         self.paths: list[Path] = []
+        self._has_sql = False  # whether an earlier source has had SQL
 
     def add(self, source: Source) -> None:
         if isinstance(source, Mapping):
@@ -96,8 +98,10 @@ class _SourceSorter:
         if os.path.exists(str(source)):  # noqa: PTH110 (that of pathlib raises for a long text)
             self.paths.append(Path(source).resolve())
         for run in find_runs(source, is_wanted=_has_transaction):
+            known = len(self.transactions)
             if isinstance(run, str):
                 self._add_schema(scripts.read_text(self._schema_of_text(run, ""), ""), [])
+                self._check_unnamed(self.schema[-1:], [], has_names=len(self.transactions) > known)
                 continue
             if os.path.isdir(str(source)):  # noqa: PTH112 (that of pathlib raises for a long text)
                 # In a folder, "vote_down.sql" counts as the undo of a migration
@@ -107,6 +111,22 @@ class _SourceSorter:
             sessions = [run] if has_tool else [[migration] for migration in run]
             for migrations in sessions:
                 self._add_schema(scripts.read_files(migrations, self._schema_of_file), migrations)
+            self._check_unnamed(self.schema[-len(sessions) :], run, has_names=len(self.transactions) > known)
+
+    def _check_unnamed(self, schemas: list[scripts.Script], run: list[Migration], *, has_names: bool) -> None:
+        """Refuse a change of rows that is probably a transaction without its name.
+
+        A tool's migrations may change rows. So may the first file, and a first folder that has no transaction.
+        """
+        statements = [statement for script in schemas for statement in script.statements]
+        is_first, self._has_sql = not self._has_sql, self._has_sql or bool(statements)
+        if is_first and not (has_names and len(run) > 1):
+            return
+        may_change = {str(each.path) for each in run if each.tool or (is_first and each is run[0])}
+        for statement in statements:
+            if statement.file not in may_change and rules.matches(_CHANGES_ROWS, statement):
+                what = f"{place(statement.file, statement.line)} changes rows, but is in no transaction with a name"
+                raise BadInput(what, "Write `-- name: NAME` above it. If it prepares rows, move it to your first file.")
 
     def _add_schema(self, script: scripts.Script, migrations: list[Migration]) -> None:
         files = {statement.file for statement in script.statements if statement.file}

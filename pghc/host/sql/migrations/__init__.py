@@ -7,8 +7,8 @@ Add no further tool, because `migrate` runs the real one. These files run, in th
 - dbmate: by name. No transaction: ``transaction:false``.
 - Diesel: each folder's ``up.sql``, by version. No transaction: ``run_in_transaction = false`` in ``metadata.toml``.
 - Drizzle: the files in ``meta/_journal.json``.
-- Flyway: the last baseline ``B``, later ``V`` by version, then ``R``, with callbacks. If subfolders share a version,
-  they run one after another. No transaction: ``executeInTransaction=false`` in ``*.sql.conf``.
+- Flyway: the last baseline ``B``, later ``V`` by version, then ``R``, with callbacks. No transaction:
+  ``executeInTransaction=false`` in ``*.sql.conf``.
 - golang-migrate, sqlx: by number. No transaction: ``-- no-transaction``.
 - goose: by number. No transaction: ``-- +goose NO TRANSACTION``.
 - Liquibase: formatted SQL, and a changelog's ``include``, ``includeAll`` and ``sqlFile``, as ``liquibase update`` runs
@@ -23,7 +23,6 @@ A file that the user names runs whatever its name. A search leaves out hidden fi
 - a file named like ``down.sql``, ``*.down.sql``, ``*.rollback.sql``, ``1.undo.sql`` or ``U1__x.sql``
 - ``X_down.sql``, if ``X.sql`` or ``X_up.sql`` exists. Otherwise too, with a warning, unless it belongs to Flyway or
   Drizzle, or has a version number of its own
-- a file in ``down/``, ``undo/``, ``rollback/`` or ``revert/`` that has the name of a migration
 - the text after a tool's mark, such as ``-- +goose Down``, or after ``-- Down`` in a file that begins with ``-- Up``
 
 A migration is one transaction, unless it has its tool's mark, its own ``BEGIN``, a psql command, or a statement that no

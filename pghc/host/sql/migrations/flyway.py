@@ -61,37 +61,13 @@ def order_scripts(files: list[Path]) -> list[Path]:
 
     repeatable = sorted((file for file in migrations if _REPEATABLE.fullmatch(file.name)), key=_description)
     run = at("afterConnect", "beforeValidate", "afterValidate", "beforeMigrate")
-    run += with_callbacks(_of_all_locations(migrations)) + at("afterVersioned")
+    run += with_callbacks(_order_by_version(migrations)) + at("afterVersioned")
     if repeatable:
         run += at("beforeRepeatables") + with_callbacks(repeatable)
     run += at("afterMigrateApplied", "afterMigrate")
     for file in sorted(set(callbacks).difference(run)):
         warnings.warn(f"{file} is left out, because loading a schema is not its event.", stacklevel=2)
     return run
-
-
-def _of_all_locations(migrations: list[Path]) -> list[Path]:
-    """The versioned migrations of all subfolders, in order.
-
-    Subfolders share their versions, unless two have the same one. Then each has its own, as for modules.
-    """
-    folders: dict[Path, list[Path]] = {}
-    first_of_version: dict[tuple[str, Version], Path] = {}
-    clash = ""
-    for file in migrations:
-        if name := _VERSIONED.fullmatch(file.name):
-            folders.setdefault(file.parent, []).append(file)
-            other = first_of_version.setdefault((name["prefix"], _version(name["version"])), file)
-            if other.parent != file.parent:
-                clash = f"{other} and {file} have the same version"
-    if not clash:
-        return _order_by_version(migrations)
-    advice = "If they are for different databases, name the one that is for Postgres."
-    warnings.warn(f"{clash}, so the subfolders run one after the other. {advice}", stacklevel=2)
-    found = []
-    for files in folders.values():
-        found += _order_by_version(files)
-    return found
 
 
 def _order_by_version(migrations: list[Path]) -> list[Path]:
@@ -104,7 +80,7 @@ def _order_by_version(migrations: list[Path]) -> list[Path]:
             other = known.setdefault(_version(name["version"]), file)
             if other != file:
                 what = f"{other} and {file} have the same version, which Flyway refuses"
-                raise BadInput(what, "Renumber one.")
+                raise BadInput(what, "Renumber one. If they belong to different databases, name one folder.")
     if not baselines:
         return [versions[version] for version in sorted(versions)]
     start = max(baselines)

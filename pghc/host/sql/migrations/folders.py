@@ -18,7 +18,6 @@ from pghc.host.sql.migrations.tools import Migration, Tool
 _UNDO = re.compile(r"(?i:(.*\.)?down\.sql)|.*\.rollback\.sql|[0-9]+\.undo\..*|U[0-9].*__.*")
 #: This may also be a migration: 002_add_cool_down.sql.
 _MAYBE_UNDO = re.compile(r"(?P<stem>.*)(?P<separator>[_-])down\.sql", re.IGNORECASE)
-_UNDO_FOLDERS = ("down", "undo", "rollback", "revert")
 _NUMBER = re.compile(r"[0-9]+(?:[._][0-9]+)*")
 #: goose and Flyway run these programs in turn with the SQL files.
 _PROGRAM = re.compile(r"[0-9]+_.*(?<!_test)\.go|(?:V[0-9][0-9._]*|R)__.*\.(?:java|kt|scala|class|py|sh|bash|ps1)")
@@ -49,7 +48,8 @@ Tools = dict[Path, Tool | None]
 def files_to_run(path: Path, is_wanted: Callable[[Path], bool] | None = None) -> list[Migration]:
     """The SQL files that a path stands for: a folder, a plan of Sqitch, a changelog of Liquibase, or one such file.
 
-    A file that is left out gives a warning, unless it is hidden, an undo, or older than a baseline. Raises `BadInput`.
+    If a folder has SQL in several places, the rules of one tool must explain all of it. Otherwise a file that is left
+    out gives a warning, unless it is hidden, an undo, or older than a baseline. Raises `BadInput`.
     ``is_wanted``: whether to keep a file that the folder's tool would not run.
     """
     if plans.is_plan(path):
@@ -61,16 +61,18 @@ def files_to_run(path: Path, is_wanted: Callable[[Path], bool] | None = None) ->
     files = sorted(_files_below(path), key=lambda file: _by_numbers(file.relative_to(path)))
     scripts = [file for file in files if file.suffix.lower() == ".sql"]
     if index := _index(path, files):
-        return _listed_migrations(index, scripts)
+        return _listed_migrations(path, index, scripts)
     _check_other_files(files)
     migrations = _without_undo(scripts)
     if not migrations:
         what = f"the folder {path} has no file *.sql" + (" that is not an undo" if scripts else "")
         raise BadInput(what, "Name a file, or a folder of migrations.")
     tools = {file: _tool_of(file) for file in migrations}
+    if _is_spread(scripts) and (stray := _unexplained(tools)):
+        raise _not_certain(path, stray, "no one migration tool explains", _narrower(path, tools))
     if any(tools.values()):
         return _order_migrations(_without_strays(path, tools, is_wanted))
-    numbered = {file for file in migrations if _NUMBER.match(str(file.relative_to(path)))}
+    numbered = {file for file in migrations if _NUMBER.match(file.name)}
     for file in migrations:
         if numbered and file not in numbered and not (is_wanted and is_wanted(file)):
             warnings.warn(f"{file} is loaded first, although a tool such as sqlx would not run it.", stacklevel=2)
@@ -103,15 +105,45 @@ def _index(folder: Path, files: list[Path]) -> Path | None:
     return indexes[0] if indexes else None
 
 
-def _listed_migrations(index: Path, scripts: list[Path]) -> list[Migration]:
-    """The migrations that a plan or a changelog lists. Warns of the scripts that it leaves out."""
+def _listed_migrations(folder: Path, index: Path, scripts: list[Path]) -> list[Migration]:
+    """The migrations that a plan or a changelog lists. Warns of a script beside it that it leaves out."""
     listed = files_to_run(index)
     known = {migration.path.resolve() for migration in listed}
     not_deployed = {index.parent / "revert", index.parent / "verify"}  # Sqitch's undo and its tests
     for script in scripts:
         if script.resolve() not in known and not_deployed.isdisjoint(script.parents):
+            if _is_spread(scripts):
+                raise _not_certain(folder, script, f"{index.name} does not list", index)
             warnings.warn(f"{script} is left out, because {index.name} does not list it.", stacklevel=2)
     return listed
+
+
+def _is_spread(scripts: list[Path]) -> bool:
+    return len({script.parent for script in scripts}) > 1
+
+
+def _unexplained(tools: Tools) -> Path | None:
+    """A file that shows that these are not the migrations of one tool that uses subfolders, or None."""
+    if Tool.FLYWAY in tools.values():
+        return next((file for file in tools if not flyway.has_flyway_name(file)), None)
+    first = next((file for file in tools if tools[file]), next(iter(tools)))
+    tool = tools[first]
+    if tool not in (Tool.DIESEL, Tool.PRISMA):
+        return next((file for file in tools if file.parent != first.parent), first)
+    return next((file for file in tools if tools[file] is not tool or file.parent.parent != first.parent.parent), None)
+
+
+def _narrower(folder: Path, tools: Tools) -> Path | None:
+    """The first subfolder with migrations, as an example of what to name."""
+    files = sorted(tools, key=lambda file: (tools[file] is None, not _NUMBER.match(file.name)))
+    homes = (file.parent.parent if tools[file] in (Tool.DIESEL, Tool.PRISMA) else file.parent for file in files)
+    return next((home for home in homes if folder in home.parents), None)
+
+
+def _not_certain(folder: Path, script: Path, cause: str, example: Path | None) -> BadInput:
+    what = f"{folder} was not loaded, because it has SQL in several folders, and {cause} {script}"
+    such_as = f", such as {example}" if example else ""
+    return BadInput(what, f"Name only what is to run, in its order{such_as}.")
 
 
 def _check_other_files(files: list[Path]) -> None:
@@ -126,12 +158,10 @@ def _check_other_files(files: list[Path]) -> None:
 def _without_undo(scripts: list[Path]) -> list[Path]:
     """The scripts that are no undo. One that may be either is left out with a warning."""
     files = [file for file in scripts if not _UNDO.fullmatch(file.name)]
-    forward_names = {file.name.lower() for file in files if file.parent.name not in _UNDO_FOLDERS}
+    forward_names = {file.name.lower() for file in files}
     files_per_number = Counter(map(_number, files))
     migrations = []
     for file in files:
-        if file.parent.name in _UNDO_FOLDERS and file.name.lower() in forward_names:
-            continue
         name = _MAYBE_UNDO.fullmatch(file.name.lower())
         if name and forward_names & {f"{name['stem']}{name['separator']}up.sql", f"{name['stem']}.sql"}:
             continue
@@ -223,20 +253,20 @@ def _as_applied(migrations: list[Path], tool: Tool) -> list[Path]:
     if tool is Tool.FLYWAY:
         return flyway.order_scripts(migrations)
     if tool is Tool.DRIZZLE:
-        folders = dict.fromkeys(file.parent for file in migrations)
-        return [folder / name for folder in folders for name in plans.in_journal(folder)]
+        folder = migrations[0].parent
+        return [folder / name for name in plans.in_journal(folder)]
     if tool is Tool.DIESEL:
         return sorted(migrations, key=lambda file: file.parent.name.partition("_")[0].replace("-", ""))
     if tool is Tool.PRISMA:
         return sorted(migrations, key=lambda file: str(file.parent))
     if tool is Tool.ATLAS:
         by_name = sorted(migrations, key=str)
-        last_checkpoint = {file.parent: file.name for file in by_name if marks.is_checkpoint(text_of(file))}
-        return [file for file in by_name if file.name >= last_checkpoint.get(file.parent, "")]
+        last_checkpoint = max((file.name for file in by_name if marks.is_checkpoint(text_of(file))), default="")
+        return [file for file in by_name if file.name >= last_checkpoint]
     if tool is Tool.DBMATE:
         return sorted(migrations, key=str)
     if tool is Tool.SQL_MIGRATE:
-        return sorted(migrations, key=lambda file: (_by_numbers(file.parent), _by_first_number(file.name)))
+        return sorted(migrations, key=lambda file: _by_first_number(file.name))
     return migrations
 
 

@@ -117,12 +117,12 @@ def test_a_text_that_asks_for_no_transaction_gets_none():
     [
         (["2_b.up.sql", "10_a.up.sql"], ["2_b.down.sql", "10_a.down.sql", ".hidden/a.sql", "._1.sql", "README.md"]),
         (["1_a_up.sql", "2_cool_down.sql", "3_b.sql"], ["1_a_down.sql", "3_b-down.sql", "3_b.rollback.sql", "a.go"]),
-        (["up/1_a_up.sql", "up/2_b.sql"], ["z/1_a_down.sql", "undo/2_b.sql", "up/2_b.DOWN.sql"]),
+        (["only/1_a_up.sql", "only/2_b.sql"], ["only/2_b.DOWN.sql", "notes/a.md"]),
         (["20190101120000_a/up.sql", "2024-01-01-120000_b/up.sql"], ["2024-01-01-120000_b/down.sql"]),
         (["0_init/migration.sql", "20240101120000_a/migration.sql", "20240102_b/migration.sql"], ["lock.toml"]),
         (["z/V1__a.sql", "V1_1__a.sql", "a/V1.10__a.sql", "V2.sql", "R__a_b.sql", "R__aB.sql"], ["U1__a.sql"]),
     ],
-    ids=["golang-migrate and sqlx", "by hand", "undo apart", "Diesel", "Prisma", "Flyway"],
+    ids=["golang-migrate and sqlx", "by hand", "one subfolder", "Diesel", "Prisma", "Flyway"],
 )
 def test_a_folder_runs_in_its_tools_order_without_the_undo_files(tmp_path, applied, left_out):
     assert names(saved(tmp_path, applied + left_out)) == applied
@@ -251,17 +251,11 @@ def test_changesets_that_only_name_sql_files_load(tmp_path, name, changelog):
     assert names(saved(tmp_path, ["z.sql", "a.sql"])) == ["z.sql", "a.sql"]
 
 
-def test_subfolders_with_their_own_flyway_versions_run_one_after_the_other(tmp_path):
-    order = ["orders/V1__a.sql", "orders/V2__b.sql", "users/V1__a.sql"]
-    with pytest.warns(UserWarning, match="same version"):
-        assert names(saved(tmp_path, order)) == order
-
-
 def test_a_link_to_a_folder_is_followed_but_not_in_a_loop(tmp_path):
-    saved(tmp_path, ["all/2.sql", "shared/1.sql"])
+    saved(tmp_path, ["all/V2.sql", "shared/V1.sql"])
     (tmp_path / "all/0").symlink_to(tmp_path / "shared")
     (tmp_path / "all/loop").symlink_to(tmp_path / "all")
-    assert names(tmp_path / "all") == ["shared/1.sql", "all/2.sql"]
+    assert names(tmp_path / "all") == ["shared/V1.sql", "all/V2.sql"]
 
 
 @pytest.mark.parametrize(
@@ -271,8 +265,7 @@ def test_a_link_to_a_folder_is_followed_but_not_in_a_loop(tmp_path):
         ({"1.sql": ";", "2_rows.mjs": "", "2_rows.csv": ""}, "2_rows.mjs is left out"),
         ({"V1__a.sql": ";", "V2__b.rs": ""}, "V2__b.rs is left out"),
         ({"1_a/up.sql": ";", "2_b/up.yaml": ""}, "up.yaml is left out"),
-        ({"1_a.sql": ";", "archive/1_a.sql": ";"}, "archive/1_a.sql is loaded first"),
-        ({"1_a/up.sql": ";", "seed.sql": ";"}, "seed.sql is loaded first"),
+        ({"1_a.sql": ";", "seed.sql": ";"}, "seed.sql is loaded first"),
         ({"set_up.sql": ";", "tear_down.sql": "'"}, "tear_down.sql is left out"),
         ({"1_create.sql": ";", "1_drop_down.sql": "'"}, "1_drop_down.sql is left out"),
         ({"a.sql": "-- Up\nselect 1;\n-- Down\n'"}, "line 3: the rest is left out"),
@@ -357,12 +350,6 @@ def test_a_script_that_relies_on_its_tools_transaction_gets_it(tmp_path, name, s
 def test_sql_migrate_compares_only_the_first_number(tmp_path):
     order = ["2_10.sql", "2_9.sql", "10.sql", "indexes.sql"]
     assert names(saved(tmp_path, {name: f"-- +migrate Up\nselect '{name}'" for name in order})) == order
-
-
-def test_a_file_outside_the_tools_folder_keeps_its_place(tmp_path):
-    order = ["extensions.sql", "m/20240101120000_a/migration.sql", "m/20240102_b/migration.sql", "seed.sql"]
-    with pytest.warns(UserWarning, match="although Prisma"):
-        assert names(saved(tmp_path, order)) == order
 
 
 PATH, ZONE = "set search_path to shop", "set timezone to 'Asia/Tokyo'"
@@ -453,17 +440,11 @@ def test_the_filters_of_an_include_apply(tmp_path, option, applied):
 @pytest.mark.parametrize(
     ("migration", "mark", "stray", "others"),
     [
-        ("2024-01-01_a/up.sql", "", "fill.sql", {}),
-        ("2024-01-01_a/up.sql", "", "old/2023-01-01_a/up.sql", {}),
         ("0_a/migration.sql", "", "0_a/check.sql", {}),
-        ("1_a.up.sql", "", "sqlite/1_a.up.sql", {}),
         ("1_a.up.sql", "", "2024-backup.sql", {}),
         ("1_a.sql", "-- +goose Up", "2024-backup.sql", {}),
         ("1_a.up.sql", "", "template.up.sql", {}),
         ("1_a.sql", "-- migrate:up", "schema.sql", {}),
-        ("1_a.sql", "-- +goose Up", "seeds/1_a.sql", {}),
-        ("a.sql", "-- +migrate Up", "old/a.sql", {}),
-        ("a.sql", "", "old/a.sql", {"atlas.sum": ""}),
         ("V1__a.sql", "", "V2_b.sql", {}),
         ("V1__a.sql", "", "V2__b.sql", {"V2__b.sql.conf": "shouldExecute = false"}),
         ("0_a.sql", "", "1_b.sql", {"meta/_journal.json": journal("0_a")}),
@@ -498,18 +479,6 @@ def test_sql_migrate_skips_the_sql_above_its_first_mark():
 def test_drizzles_journal_orders_the_files(tmp_path):
     order = ["1_z.sql", "1_cool_down.sql"]
     saved(tmp_path, {"meta/_journal.json": "\ufeff" + journal("1_z", "1_cool_down")})
-    assert names(saved(tmp_path, order)) == order
-
-
-def test_a_checkpoint_replaces_only_the_files_of_its_folder(tmp_path):
-    saved(tmp_path, ["a/1.sql", "a/atlas.sum", "b/1.sql", "b/atlas.sum"])
-    saved(tmp_path, {"b/2.sql": "-- atlas:checkpoint\nselect 'checkpoint'"})
-    assert names(tmp_path) == ["a/1.sql", "checkpoint"]
-
-
-def test_each_of_two_tools_keeps_its_order(tmp_path):
-    order = ["app/z.sql", "app/a.sql", "jobs/1_a.up.sql"]
-    saved(tmp_path, {"app/meta/_journal.json": journal("z", "a")})
     assert names(saved(tmp_path, order)) == order
 
 
@@ -588,3 +557,63 @@ def test_a_variable_that_goose_would_not_replace_on_the_way_up_is_no_obstacle(te
 def test_each_part_of_a_migration_knows_its_line():
     script = scripts.read("-- migrate:up\nselect 1;\n-- migrate:down\nselect 0;\n" * 3)
     assert [each.line for each in script.statements if each.sql == "select 1"] == [2, 6, 10]
+
+
+@pytest.mark.parametrize(
+    ("files", "stray", "narrower"),
+    [
+        (["migrations/001_init.sql", "scripts/before_import.sql"], "scripts/before_import.sql", "migrations"),
+        (["m/1_a.up.sql", "m/sqlite/1_a.up.sql"], "m/sqlite/1_a.up.sql", "m"),
+        (["up/1_a.sql", "undo/1_a.sql"], "up/1_a.sql", "undo"),
+        (["m/20240101_a/migration.sql", "m/20240102_b/migration.sql", "seed.sql"], "seed.sql", "m"),
+        (["m/2024-01-01_a/up.sql", "old/2023-01-01_a/up.sql"], "old/2023-01-01_a/up.sql", "m"),
+        (["sql/V1__a.sql", "tools/fix.sql"], "tools/fix.sql", "sql"),
+        (["jobs/1_a.up.sql", "sql/V1__a.sql"], "jobs/1_a.up.sql", "jobs"),
+    ],
+)
+def test_sql_in_several_folders_is_refused_unless_one_tool_explains_all_of_it(tmp_path, files, stray, narrower):
+    with pytest.raises(BadInput, match=f"explains {tmp_path / stray}.*such as {tmp_path / narrower}\\..*migrate = "):
+        scripts.read(saved(tmp_path, files))
+
+
+def test_a_changelog_that_leaves_out_a_script_of_another_folder_must_be_named_itself(tmp_path):
+    saved(saved(tmp_path, ["z.sql", "more/1.sql", "scripts/fix.sql"]), {"master.json": CHANGELOGS["master.json"]})
+    with pytest.raises(BadInput, match=r"does not list .*fix\.sql.*such as .*master\.json"):
+        scripts.read(tmp_path)
+    assert names(tmp_path / "master.json") == ["z.sql", "more/1.sql"]
+
+
+def test_subfolders_that_repeat_a_version_of_flyway_are_refused(tmp_path):
+    with pytest.raises(BadInput, match=r"same version.*name one folder"):
+        scripts.read(saved(tmp_path, ["mysql/V1__a.sql", "postgres/V1__a.sql"]))
+
+
+SHOP = {
+    "all/1_schema.sql": "create table item (stock int); update item set stock = 5",
+    "all/2_review.sql": "-- name: review\nselect 1",
+    "all/3_sell.sql": "-- Sell one\nwith old as (select 1)\nupdate item set stock = stock - 1",
+    "plain/1_a.sql": "create table item (stock int)",
+    "plain/2_b.sql": "delete from item",
+    "tool/1_a.up.sql": "delete from item",
+    "a.toml": "repeats = 0",
+}
+
+
+@pytest.mark.parametrize(
+    ("given", "refused"),
+    [
+        (["all/1_schema.sql", "all/2_review.sql", "all/3_sell.sql"], "sell.sql, line 2"),
+        (["all"], "sell.sql, line 2"),
+        (["all/1_schema.sql", "plain", "all/2_review.sql"], "2_b.sql, line 1"),
+        (["a.toml", "all/1_schema.sql", "all/2_review.sql"], ""),
+        (["plain", "all/2_review.sql"], ""),
+        (["all/1_schema.sql", "tool", "all/2_review.sql"], ""),
+    ],
+)
+def test_explore_takes_no_change_of_rows_for_seed_after_its_first_file(tmp_path, given, refused):
+    paths = [saved(tmp_path, SHOP) / name for name in given]
+    if refused:
+        with pytest.raises(BadInput, match=f"{refused} changes rows.*-- name:"):
+            sources.read(paths)
+    else:
+        assert [each.name for each in sources.read(paths).transactions] == ["review"]
