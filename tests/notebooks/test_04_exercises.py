@@ -108,6 +108,7 @@ COUNTS_ON = 'connection.execute("select count(*) + 1 from chain").fetchone()[0]'
         pytest.param("wait", "time.monotonic() < deadline", "True", "you still waited", marks=FURTHER),
         ("wait", "while time.monotonic() < deadline", "for _ in range(round(timeout / 0.005))", "The server was busy"),
         ("wait", "zk_id = %s", "zk_id >= %s order by zk_id desc", "wait_for(connection, 1, 1.0) returned"),
+        ("wait", "time.sleep(0.005)", "pass", "you pause between two queries"),
         ("wait", "sleep(0.005)", "sleep(3)", "comes long after the entry has arrived"),
         pytest.param("wait", "+ timeout", "+ int(timeout)", "You gave up after only", marks=FURTHER),
         pytest.param("wait", "+ timeout", "+ (timeout or 4)", "You gave up only after", marks=FURTHER),

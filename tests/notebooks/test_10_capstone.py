@@ -225,3 +225,44 @@ def test_a_typical_mistake_is_red_in_its_stage(lesson: Lesson, code: str, stage:
     said = lesson.answer("append", lesson.solution("append") + code)
     assert said.startswith(f"RED: Stage {stage},"), said
     assert complaint in said
+
+
+#: Each writer files the entry before its own, so the very first append is cheaper than all others.
+HELPING = """
+import json
+from contextlib import suppress
+from kazoo.exceptions import BadVersionError, NodeExistsError
+from pghc import link
+
+def last_entry(connection):
+    return connection.execute("select coalesce(max(zk_id), 0) from chain").fetchone()
+
+def append(connection, zk, node_id, request_id):
+    zk.ensure_path("/head")
+    while True:
+        zk.sync("/")
+        data, stat = zk.get("/head")
+        head = json.loads(data) if data else {"number": 0, "hash": ""}
+        if data:  # help: file the newest entry before it is replaced
+            for path in (f"/entry-{head['number']}", f"/request-{head['request']}"):
+                with suppress(NodeExistsError):
+                    zk.create(path, data)
+        if zk.exists(f"/request-{request_id}"):
+            mine = json.loads(zk.get(f"/request-{request_id}")[0])
+            break
+        number = head["number"] + 1
+        mine = {"number": number, "node": node_id, "hash": link(number, node_id, head["hash"]), "request": request_id}
+        with suppress(BadVersionError):
+            zk.set("/head", json.dumps(mine).encode(), stat.version)
+            break
+    for n in range(last_entry(connection)[0] + 1, mine["number"] + 1):
+        entry = mine if n == mine["number"] else json.loads(zk.get(f"/entry-{n}")[0])
+        connection.execute("insert into chain values (%s, %s, %s)", [n, entry["node"], entry["hash"]])
+    return mine["number"]
+"""
+
+
+@pytest.mark.exhaustive("a further right answer, whose check takes a minute")
+def test_a_writer_whose_first_append_is_cheaper_than_the_others_has_a_constant_cost(exercise):
+    result = exercise.output_of(f"{HELPING}\nchecks.independent_writer(lab, append)")
+    assert result.startswith("GREEN"), result

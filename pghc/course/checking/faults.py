@@ -4,9 +4,11 @@ pauses      the answer stops after one of its calls, and others act meanwhile. I
 losses      a change in ZooKeeper loses its request or its reply, once or many times in a row
 Overtaking  a rival is quicker, many times in a row
 BusyServer  every call takes longer
+Pacing      nothing happens, but the pauses between the calls are measured
 TimingOut   a wait ends with TimeoutError, without the minute that this takes
 """
 
+import math
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -101,6 +103,23 @@ class Overtaking(Streak):
             self._rival = self._begin_rival()
             ends_within(self._rival, OVERTAKING_SECONDS)
         return send()
+
+
+class Pacing(Interruption):
+    """Notes in ``pauses`` the seconds between each reply and the next call. A call of pg_sleep is itself a pause."""
+
+    def __init__(self) -> None:
+        super().__init__(at=1)
+        self.reached.set()  # it never pauses
+        self.pauses: list[float] = []
+        self._replied = -math.inf
+
+    def around[T](self, call: str, send: Callable[[], T], *, changes: bool) -> T:
+        self.pauses.append(math.inf if "pg_sleep" in call.lower() else time.monotonic() - self._replied)
+        try:
+            return send()
+        finally:
+            self._replied = time.monotonic()
 
 
 class BusyServer(Interruption):

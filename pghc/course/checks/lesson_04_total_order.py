@@ -28,7 +28,7 @@ from pghc.course.checking.chain_entries import (
     take_turns,
 )
 from pghc.course.checking.checker import Wrong, checker
-from pghc.course.checking.faults import BusyServer, Interruption
+from pghc.course.checking.faults import BusyServer, Interruption, Pacing
 from pghc.course.checking.harness import CheckCase, RunningCall
 from pghc.course.checking.inputs import REGIONS, smallest_first, some_chain
 from pghc.course.checking.watched_clients import WatchedClient, clients_of
@@ -49,6 +49,8 @@ SLACK_SECONDS = 5.0
 _PATIENT_SECONDS = 30.0
 #: On a busy server, one query takes the whole timeout. An answer that adds up its pauses as its clock makes many more.
 _QUERY_SECONDS, _MOST_BUSY_QUERIES = 0.15, 12
+#: An answer must pause this long at least once in so many queries. A busy machine only makes its pauses longer.
+_SHORTEST_PAUSE, _QUERIES_PER_PAUSE = 0.0005, 10
 #: "At once" is measured in the check's own rounds of a query and a pause, which a busy machine slows down as well.
 _PROMPT_ROUNDS, _PAUSE_SECONDS = 60, 0.005
 #: Other entries arrive at this interval while the answer waits.
@@ -225,11 +227,15 @@ class _Waits:
     @_slow_only_twice
     def missing(self, number: int, timeout: float) -> Wrong | None:
         began = time.monotonic()
-        case, call = self._begin(number, timeout, _giving_up(number, timeout))
+        case, call = self._begin(number, timeout, _giving_up(number, timeout), pacing := Pacing())
         is_prompt = self._ends_within(case, call, timeout) or self._ends_promptly(case, call)
         self._demand_timeout(case, call)
         if (waited := time.monotonic() - began) < 0.8 * timeout:
             raise case.wrong(f"You gave up after only {waited:.1f} s.")
+        pauses = [pause for pause in pacing.pauses if pause >= _SHORTEST_PAUSE]
+        if len(pacing.pauses) > _QUERIES_PER_PAUSE * (len(pauses) + 1):
+            what = f"You made {len(pacing.pauses):,} queries in {waited:.1f} s, which only keeps the server busy."
+            raise case.wrong(what, "you pause between two queries, with `time.sleep(0.005)`")
         return None if is_prompt else case.wrong(f"You gave up only after {waited:.1f} s.")
 
     def missing_on_busy_server(self, number: int) -> None:
@@ -238,7 +244,8 @@ class _Waits:
         ends_within(call.future, SLACK_SECONDS)
         if (queries := self.client.calls - earlier_calls) > _MOST_BUSY_QUERIES:
             raise case.wrong(
-                f"After {queries - 1} queries, you still waited. The server was busy: each took {_QUERY_SECONDS} s."
+                f"After {queries - 1} queries, you still waited. The server was busy: each took {_QUERY_SECONDS} s. "
+                "Only the clock, `time.monotonic()`, tells you how long you have waited."
             )
         self._demand_timeout(case, call)
 

@@ -33,7 +33,9 @@ _MOST_PAUSES = 8
 _COMMENTS = "create table comment (author text primary key, body text)"
 KEEP_OPEN = "Leave it open for the caller. `with connection:` closes it, and `with connection.transaction():` does not."
 NOTICE = "create table notice (id int primary key, body text, token bigint); insert into notice values (1, '', 0)"
-_WHAT_IT_SEES = "It tests the newest version of the row that it changes, but a subquery keeps what it saw at first."
+_WHAT_IT_SEES = (
+    "A condition on the row itself would see its newest version, but an earlier query or a subquery keeps what it saw."
+)
 #: Makes a session wait before each change of the notice, while the check holds a lock named after that session
 PAUSES = """
 create function pause() returns trigger language plpgsql as $$

@@ -46,6 +46,8 @@ class State(NamedTuple):
 def paxos_choice(choose: Choose) -> str:
     """Check that ``choose`` keeps agreement and validity, whichever servers each of four leaders reaches."""
     searched = sum(_search(choose, names, wishes) for names in ("abc", "abcde") for wishes in (WISHES, WISHES[::-1]))
+    new_case()
+    _demand_safe_value(choose, [(0, None), (3, "")], "tea")  # a value can be false in Python
     for answers, wanted in smallest_first(_some_answers, range(2, 7), 200):
         _demand_safe_value(choose, answers, wanted)
     return f"Agreement and validity hold in all {searched:,} states that four leaders reach with three or five servers."
@@ -67,9 +69,8 @@ def _demand_safe_value(choose: Choose, answers: list[tuple[int, object]], wanted
         raise Wrong(f"Validity is broken: {call}, which perhaps no leader has wanted.")
     if epoch and found != value:
         others = f"those that have not answered may all have accepted {(epoch, value)}"
-        raise Wrong(
-            f"Agreement is broken: {call}. With {2 * len(answers) - 1} servers, {others}, so it may be decided."
-        )
+        why = f"With {2 * len(answers) - 1} servers, {others}, so it may be decided."
+        raise Wrong(f"Agreement is broken: {call}. {why}\nExpected: {value!r}, from the highest epoch, {epoch}.")
 
 
 def _search(choose: Choose, names: str, wishes: Sequence[str]) -> int:

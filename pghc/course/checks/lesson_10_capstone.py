@@ -60,7 +60,7 @@ def independent_writer(lab: Lab, append: Append, *, last_stage: int = 5) -> str:
         db.alter(SKIP_COPIES)
         trials = _WriterTrials(db, clients, append)
         with _stage(db, 1):
-            early = _measure_traffic(trials, clients[0])
+            early = max(_measure_traffic(trials, clients[0]))
             trials.together(rounds=2)
         with db.hold():
             if last_stage >= 2:
@@ -70,6 +70,7 @@ def independent_writer(lab: Lab, append: Append, *, last_stage: int = 5) -> str:
             if last_stage >= 3:
                 with _stage(db, 3):
                     trials.again()
+                    early_retry = max(early, *_measure_retries(trials, clients[0]))
                     trials.lost()
                     with quick_links(lab):
                         trials.similar_ids()
@@ -89,13 +90,11 @@ def independent_writer(lab: Lab, append: Append, *, last_stage: int = 5) -> str:
                 "requests have one entry each in one chain. The later stages were not tried."
             )
         with _stage(db, 5):
-            late = _measure_traffic(trials, clients[0])
+            late = min(_measure_traffic(trials, clients[0]))
             _demand_convergence(db, len(trials.answers))
-            _demand_constant_cost(trials, "it", early, late)
-            for request in trials.oldest_and_newest():
-                before = clients[0].traffic_bytes
-                trials.retry(clients[0], request)
-                _demand_constant_cost(trials, "a retry", early, clients[0].traffic_bytes - before)
+            _demand_constant_cost(trials, "An append", early, late)
+            for amount in _measure_retries(trials, clients[0]):
+                _demand_constant_cost(trials, "An append or a retry", early_retry, amount, "a retry")
     return (
         f"All five stages are passed. {len(trials.answers)} requests have one entry each in one chain, despite "
         f"{trials.interruptions} pauses and losses. An append exchanged {early} bytes at first and {late} in the end."
@@ -209,9 +208,9 @@ def _pause_first_appends(lab: Lab, append: Append) -> None:
             move_to_new_folder(db, clients)
 
 
-def _demand_constant_cost(trials: Trials, what: str, early: int, late: int) -> None:
+def _demand_constant_cost(trials: Trials, what: str, early: int, late: int, now: str = "it") -> None:
     if late > GROWTH * early:
-        happened = f"An append exchanged {early} bytes with ZooKeeper at first, and now {what} needs {late}."
+        happened = f"{what} exchanged {early} bytes with ZooKeeper at first, and now {now} needs {late}."
         raise trials.case.wrong(happened, f"at most {GROWTH * early} bytes")
 
 
@@ -228,14 +227,22 @@ def _stage(db: Database, number: int) -> Iterator[None]:
         raise
 
 
-def _measure_traffic(trials: Trials, client: WatchedClient) -> int:
-    """The bytes of an append in a region that is up to date. It is the least of three, as the first catches up."""
+def _measure_traffic(trials: Trials, client: WatchedClient) -> list[int]:
+    """The bytes of two appends. One before them does not count, because it catches up, or finds an empty chain."""
     amounts = []
     for _ in range(3):
         before = client.traffic_bytes
         trials.in_turn(client)
         amounts.append(client.traffic_bytes - before)
-    return min(amounts)
+    return amounts[1:]
+
+
+def _measure_retries(trials: _WriterTrials, client: WatchedClient) -> Iterator[int]:
+    """The bytes of a retry of the oldest request, and of the newest."""
+    for request in trials.oldest_and_newest():
+        before = client.traffic_bytes
+        trials.retry(client, request)
+        yield client.traffic_bytes - before
 
 
 def _entries(db: Database) -> list[Row]:
