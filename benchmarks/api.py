@@ -222,7 +222,7 @@ def main() -> None:
         measure(Embedded(given.dir), given.seconds)
         return
     with tempfile.TemporaryDirectory() as directory:
-        cluster = Embedded(Path(directory) / "cluster", owner=True)
+        cluster = Embedded(Path(directory) / "cluster", owner=True, durable=False)
         try:
             cluster.up()
             measure(cluster, given.seconds)

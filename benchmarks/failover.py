@@ -64,7 +64,7 @@ def main() -> None:
     parser.add_argument("--times", type=int, default=5)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(Path(directory) / "cluster", owner=True)
+        backend = Embedded(Path(directory) / "cluster", owner=True, durable=False)
         try:
             backend.up()
             found = [once(backend, options.writer) for _ in range(options.times)]

@@ -62,7 +62,7 @@ def one(backend: Embedded, writer: str, seed: int, seconds: float, path: Path) -
 
 def work(parent: Connection, directory: str, histories: Path) -> None:
     """The process of one cluster. It gets its tasks through the pipe, and ends with it."""
-    backend = Embedded(directory, owner=True)
+    backend = Embedded(directory, owner=True, durable=False)
     try:
         backend.up()
         while True:

@@ -118,7 +118,9 @@ def main() -> None:
     lengths: Sequence[int] = [int(each) for each in arguments.entries.split(",")]
     report = []
     with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(directory, load(arguments.topology) if arguments.topology else None, owner=True)
+        backend = Embedded(
+            directory, load(arguments.topology) if arguments.topology else None, owner=True, durable=False
+        )
         try:
             backend.up()
             chains.begin_chain([backend.view(name) for name in backend.topology.names], "log")

@@ -274,7 +274,7 @@ class Bench:
 def own_cluster(topology: Topology) -> Iterator[Embedded]:
     """A running cluster that is deleted at the end."""
     with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(directory, topology, owner=True)
+        backend = Embedded(directory, topology, owner=True, durable=False)
         try:
             backend.up()
             yield backend

@@ -24,7 +24,7 @@ def main() -> None:
     picture = figure_file(arguments.figure) if arguments.figure else None
     samples: list[tuple[float, int, float]] = []
     with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(directory, owner=True)
+        backend = Embedded(directory, owner=True, durable=False)
         try:
             backend.up()
             region = backend.topology.regions[0]

@@ -420,7 +420,7 @@ def main() -> None:
         show(result)
     with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
         Path(directory).chmod(0o755)  # under root, the servers run as another user
-        lab = Lab(Embedded(Path(directory) / "cluster", owner=True))
+        lab = Lab(Embedded(Path(directory) / "cluster", owner=True, durable=False))
         try:
             usual, tenfold = measure_all(cases, lab, 1), measure_all(cases, lab, 10)
         finally:

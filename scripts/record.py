@@ -103,7 +103,7 @@ def main() -> int:
         sys.stderr.write(f"There is no recording {min(unknown)}. Choose from {', '.join(known)}.\n")
         return 2
     with tempfile.TemporaryDirectory() as directory:
-        backend = Embedded(Path(directory) / "cluster", owner=True)
+        backend = Embedded(Path(directory) / "cluster", owner=True, durable=False)
         try:
             for name in names:
                 writer, _, misfortune = name.partition("-")

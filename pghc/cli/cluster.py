@@ -37,7 +37,7 @@ def up(
         bool | None,
         typer.Option(
             help="Flush every commit to disk, so that data survives a power failure. "
-            "Default: the cluster's current setting (off for a new one)."
+            "Default: the cluster's current setting (on for a new one)."
         ),
     ] = None,
     backend: Where = "embedded",

@@ -71,7 +71,7 @@ def demo(
     if chosen.exists():
         raise BadInput(f"{chosen} exists, and the demo would delete it", "Choose another --dir.")
     interrupts.leaves("the demo's cluster is deleted")
-    backend = Embedded(chosen, owner=True)
+    backend = Embedded(chosen, owner=True, durable=False)  # it is deleted at the end
     try:
         story = _Story(backend, terminal.out, pace=0 if fast or not terminal.out.is_terminal else 1)
         story.opening()

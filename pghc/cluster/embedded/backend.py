@@ -54,7 +54,7 @@ class Embedded(Replacing):
 
     ``topology`` is for a new cluster. An existing one keeps its regions, and takes new delays while it is stopped.
     ``owner``: a cluster that `up` starts ends with this process. ``durable``: from the next start on, servers flush
-    every commit to disk; None keeps the current setting, which is off for a new cluster.
+    every commit to disk; None keeps the current setting. A new cluster is durable unless PGHC_DURABLE is 0.
     """
 
     name = "embedded"
@@ -362,7 +362,8 @@ class Embedded(Replacing):
         cluster = self._files.cluster()
         if cluster is None or not cluster.complete:
             older = migration.waiting(self.directory)
-            return self._files.new_cluster(self._wanted or (older.topology if older else topology_files.load()))
+            new = self._files.new_cluster(self._wanted or (older.topology if older else topology_files.load()))
+            return replace(new, durable=older is None and os.environ.get("PGHC_DURABLE") != "0")
         if self._wanted is None or self._wanted == cluster.topology:
             return cluster
         if _shape(self._wanted) != _shape(cluster.topology):

@@ -123,8 +123,9 @@ def has(backend: Embedded, region: str, name: str, zk_id: int) -> bool:
 
 
 @pytest.mark.exhaustive("a rare condition of the servers")
-def test_a_durable_cluster_waits_for_the_disk_and_stays_so(directory: Path) -> None:
-    backend = Embedded(directory, small(), owner=True, durable=True)
+def test_a_new_cluster_waits_for_the_disk_and_stays_so(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("PGHC_DURABLE")
+    backend = Embedded(directory, small(), owner=True)
     try:
         backend.up()
         view = backend.view("r1")
