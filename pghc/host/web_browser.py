@@ -2,7 +2,7 @@
 
 Every user of a machine can read a browser's command line. So the browser gets a private file that leads to the address.
 The file is a visible one in the home directory, because a snap reads neither hidden folders there nor /tmp.
-Only in WSL2 the browser gets the address itself, because it runs on Windows.
+In WSL2 the browser runs on Windows, where that file is not certain to be found, so the user opens the printed address.
 """
 
 import atexit
@@ -14,8 +14,6 @@ import webbrowser
 from contextlib import suppress
 from html import escape
 from pathlib import Path
-
-from pghc.host import processes
 
 #: A browser gets this long to start. Then its file is removed, so that a command that is killed later leaves none.
 START_SECONDS = 300
@@ -33,7 +31,9 @@ _files: list[Path] = []
 
 def open_page(address: str, browser: str = "", *, by_file: bool = True) -> None:
     """Start the default browser, or the one with this name, without waiting for it. There may be none."""
-    if by_file and not _is_wsl():
+    if by_file and _is_wsl():
+        return
+    if by_file:
         try:
             address = _redirect_file(address).as_uri()
         except OSError:  # the home cannot be written to. The command has printed the address
@@ -69,9 +69,5 @@ def _launch(address: str, browser: str) -> None:
     with suppress(webbrowser.Error, OSError, subprocess.SubprocessError):  # the command has printed the address
         if browser:
             webbrowser.get(browser).open_new_tab(address)
-        elif _is_wsl() and not os.environ.get("BROWSER"):  # there, `webbrowser` knows only the browsers of Linux
-            quoted = address.replace("'", "''")
-            command = ["powershell.exe", "-NoProfile", "-Command", f"Start-Process '{quoted}'"]
-            processes.run(command, START_SECONDS, None)
         else:
             webbrowser.open_new_tab(address)

@@ -21,6 +21,7 @@ from typing import Any
 from uuid import uuid4
 
 from kazoo.client import KazooClient
+from psycopg.abc import Query
 lazy import httpx
 lazy import pandas as pd
 
@@ -73,6 +74,8 @@ PATIENCE = 5
 
 #: The databases that this program has opened, whichever `Lab` opened them: a first cell makes a new one.
 _databases: list[Database] = []
+
+shorten_errors(current_shell())  # at once, for an interrupt that has waited for this import
 
 
 class Lab:
@@ -198,14 +201,15 @@ class Lab:
 
     # Asking servers
 
-    @needs_lab("lab.sql")
-    def sql(self, where: str, query: str, *parameters: Any, admin: bool = False) -> pd.DataFrame:
+    def sql(self, where: str, query: str | Query, *parameters: Any, admin: bool = False) -> pd.DataFrame:
         """The result of one statement at a region's primary (``where``: the region) or at a server (its name).
 
         It runs as a client of that region, or with ``admin`` as the superuser. A statement without a result returns the
-        number of rows that it changed. Raises `Unavailable`, or Postgres' own error.
+        number of rows that it changed. ``query`` may also be a template string, or be composed with ``psycopg.sql``.
+        Raises `Unavailable`, or Postgres' own error.
         """
-        table = pd.DataFrame  # without pandas, this fails before the statement runs
+        with needs_lab("lab.sql"):
+            table = pd.DataFrame  # without pandas, or after an interrupt, this fails before the statement runs
         node = self.view(where).primary() if where in self.regions else self.topology.node(where).name
         view = self.view(self.topology.node(node).region)
         with (
@@ -214,7 +218,8 @@ class Lab:
             Reader(view, node, timeout=30, connections=1, admin=admin) as reader,
             reader.connection("your statement", writes=True) as connection,
         ):
-            cursor = connection.execute(query.encode(), parameters or None)
+            statement: Any = query  # psycopg's types allow only literal strings
+            cursor = connection.execute(statement, parameters or None)
             if cursor.description is None:
                 return table({"rows touched": [cursor.rowcount]})
             return table(cursor.fetchall(), columns=[column.name for column in cursor.description])

@@ -50,6 +50,9 @@ def validate(lessons: Path, file: Path, handout: Path | None = None) -> tuple[bo
         released = set(files_below(handout)) if handout else set()
         used = UsedFiles(folder, own - released - always_needed, Path(temporary, "used"))
         original = read_notebook(folder / file.name)
+        if not graded_cells(original):
+            what = f"the assignment's {file.name} has no cell that is marked, so nothing was validated"
+            raise BadInput(what, "Give --handout the files that your teacher has released, not the lesson's source.")
         _restore_cells(submission, original)
         code = _code_of(submission, folder, own), _code_of(original, folder, released - {*students_own})
         lacking = Lacking(folder, file.parent, *code, Path(temporary, "lacking"))

@@ -11,6 +11,8 @@ from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from traceback import walk_tb
 
+from pghc.lab.notebook.interrupts import finishing_imports
+
 
 def remedy(extra: str) -> str:
     """A sentence with the command that installs the optional packages of ``extra``."""
@@ -28,7 +30,8 @@ def needs_lab(what: str) -> Iterator[None]:
     """A block or a function that imports packages of the extra ``lab``. Its error names the cause and a remedy."""
     before = set(sys.modules)
     try:
-        yield
+        with finishing_imports():
+            yield
     except Exception as error:
         if hidden := explain_hiding(error):
             raise ImportError(f"{what} cannot be used, because {hidden}. {HIDING_REMEDY}") from None

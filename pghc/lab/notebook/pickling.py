@@ -3,9 +3,9 @@
 import marshal
 import pickle
 from annotationlib import Format, ForwardRef, call_evaluate_function, get_annotations
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from functools import partial
+from functools import lru_cache, partial
 from io import BytesIO
 from types import CodeType, FunctionType, LazyImportType, ModuleType
 from typing import Any, ParamSpec, TypeAliasType, TypeVar, TypeVarTuple
@@ -16,6 +16,7 @@ from pghc.host.lazy_imports import resolve_imports
 
 #: What `pickled` raises for a value that cannot go to another process.
 UNPICKLABLE = (pickle.PicklingError, TypeError, AttributeError, ValueError, RuntimeError)
+_CACHED = type(lru_cache(len))
 
 
 def pickled(value: object, modules: Iterable[ModuleType] = ()) -> bytes:
@@ -45,6 +46,10 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no
                 value.resolve()
             except Exception as error:
                 raise pickle.PicklingError(f"a lazy import fails: {error}") from error
+        if isinstance(value, _CACHED) and value.__module__ in _copied_modules():
+            return _cached, (value.__wrapped__, value.cache_parameters())
+        if _is_only_a_name(value):
+            raise pickle.PicklingError(f"{value!r} exists only in this process")
         if not isinstance(value, FunctionType):
             return super().reducer_override(value)
         resolve_imports(value)
@@ -57,6 +62,18 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no
                 return super().reducer_override(value)
             finally:
                 value.__annotate__ = annotate
+
+
+def _cached(function: Callable[..., Any], options: dict[str, Any]) -> object:
+    return lru_cache(**options)(function)
+
+
+def _is_only_a_name(value: object) -> bool:
+    """Whether pickle would send only the value's name in a module that the other process does not have."""
+    if isinstance(value, type | FunctionType | ModuleType) or type(value) in cloudpickle.Pickler.dispatch_table:
+        return False
+    is_own = getattr(value, "__module__", None) in _copied_modules()
+    return is_own and isinstance(value.__reduce_ex__(pickle.HIGHEST_PROTOCOL), str)
 
 
 def _copied_modules() -> set[str]:

@@ -16,7 +16,7 @@ from kazoo.exceptions import ConnectionClosedError
 
 from pghc.app.direct_connections import open_postgres
 from pghc.core import NotCommitted, SetupError
-from pghc.errors import NotRunning, PghcError, Unavailable
+from pghc.errors import NotRunning, PghcError, Unavailable, users_frames
 from pghc.topology import View
 
 WHERE_A_DATABASE_EXISTS = (
@@ -29,16 +29,15 @@ _CLOSED_CLIENT = re.compile(r'^the connection is closed$|the writer is closed|da
 
 
 def shorten_errors(shell: Any) -> None:
-    """Make a notebook show our errors, and those of closed connections, without a traceback.
+    """Make a notebook show our errors, those of closed connections, and interrupts without a traceback.
 
     ``shell``: the IPython shell, or None outside a notebook. The cell still fails.
     """
     for library in ("kazoo", "psycopg"):
         logging.getLogger(library).addHandler(logging.NullHandler())  # our errors contain the relevant part
     if shell is not None:
-        shell.set_custom_exc(
-            (PghcError, ConnectionClosedError, psycopg.OperationalError, NotCommitted, SetupError), _show
-        )
+        of_clients = (ConnectionClosedError, psycopg.OperationalError, NotCommitted, SetupError)
+        shell.set_custom_exc((PghcError, KeyboardInterrupt, *of_clients), _show)
         logging.getLogger("IPKernelApp").addFilter(_is_no_late_reply)
 
 
@@ -62,6 +61,9 @@ def _show(shell: Any, kind: type[BaseException], error: BaseException, trace: Tr
 
 def _line_for(error: BaseException) -> str | None:
     """The short message for an error, or None if the error needs its traceback."""
+    if isinstance(error, KeyboardInterrupt):
+        where = "".join(f" at `{frame.line}`" for frame in users_frames(error)[-1:] if frame.line)
+        return f"the cell was stopped{where}. In a lesson: run the first cell again, which repairs the cluster."
     if is_full(error):
         return advice_for_full(error)
     if isinstance(error, NotRunning):

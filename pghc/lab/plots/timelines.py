@@ -11,11 +11,13 @@ from pghc.cluster.faults.recent import RecentFault
 from pghc.host.wording import listed
 from pghc.lab.consistency.verdict import Promises, telling
 from pghc.lab.isolation.verdict import Levels
-from pghc.lab.plots.base import Plot, bare, check_count, legend_below, shade
+from pghc.lab.plots.base import Plot, bands, bare, check_count, legend_below
 from pghc.lab.plots.colours import FAULT, GREY, INK, PLAIN, RED
-from pghc.lab.plots.labels import TEXT, cut_off, points
+from pghc.lab.plots.labels import FINE, TEXT, cut_off, points, write
 
 MOST_LANES = 100
+#: Further faults are only shaded.
+MOST_NAMED = 16
 
 Fate = Literal["succeeded", "failed", "no answer", "in the violation", "lost"]
 
@@ -48,6 +50,8 @@ _STYLES: dict[Fate, _Style] = {
 }
 #: How far above its process's line a write is drawn, and a read below it.
 _APART = 0.17
+#: The height of a fault's name and bar, in lanes.
+_FAULT_ROW = 0.42
 
 
 def of_operations(kept: Promises, heading: str) -> Plot:
@@ -89,8 +93,8 @@ def _timeline(calls: Sequence[_Call], faults: Sequence[RecentFault], heading: st
         call._replace(begin=(call.begin - first) / nanoseconds, end=(call.end - first) / nanoseconds) for call in calls
     ]
     length = (last - first) / nanoseconds or 1
-    for_labels = min(0.5 * len(faults), 2.0)  # in lanes
-    plot = Plot(9, 2.0 + 0.5 * (len(lanes) + for_labels))
+    top = 0.5 + _FAULT_ROW * min(len(faults), MOST_NAMED)  # in lanes
+    plot = Plot(9, 1.9 + 0.5 * (len(lanes) + top))
     axes = plot.subplots()
     for fate in _STYLES:
         _draw_calls(axes, [call for call in scaled if call.fate == fate], lanes)
@@ -98,12 +102,10 @@ def _timeline(calls: Sequence[_Call], faults: Sequence[RecentFault], heading: st
         (max(each.begin - first, 0) / nanoseconds, min((each.end - first) / nanoseconds, length), each.name)
         for each in faults
     ]
-    shade(axes, [(begin, max(end, begin + length / 300), name) for begin, end, name in spans])  # an instant must show
+    _draw_faults(axes, spans, length, top)
     axes.hlines(range(0, -len(lanes), -1), 0, length, color=GREY, linewidth=0.4, zorder=1)
     axes.set_yticks(range(0, -len(lanes), -1), [cut_off(str(lane), 24) for lane in lanes], fontsize=points(TEXT))
-    axes.set(
-        xlim=(-0.02 * length, 1.02 * length), ylim=(0.5 - len(lanes), 0.5 + for_labels), xlabel=f"{unit}; {layout}"
-    )
+    axes.set(xlim=(-0.02 * length, 1.02 * length), ylim=(0.5 - len(lanes), top), xlabel=f"{unit}; {layout}")
     bare(axes)
     handles = axes.get_legend_handles_labels()[0]
     if faults:
@@ -112,6 +114,17 @@ def _timeline(calls: Sequence[_Call], faults: Sequence[RecentFault], heading: st
     counts = listed(f"{count:,} {fate}" for fate, count in Counter(call.fate for call in calls).items())
     names = "; ".join(f"{name} from {begin:.1f} to {end:.1f}" for begin, end, name in spans)
     return plot.state(heading, f"All calls over {length:.1f} {unit}: {counts}. Faults: {names or 'none'}.")
+
+
+def _draw_faults(axes: Axes, spans: Sequence[tuple[float, float, str]], length: float, top: float) -> None:
+    """Shade each fault. Since they overlap, each also has a row with its name and a bar."""
+    widened = [(begin, max(end, begin + length / 300)) for begin, end, _ in spans]  # an instant must show, too
+    bands(axes, widened, [FAULT], alpha=0.6, linewidth=0)
+    for row, ((begin, end), (_, _, name)) in enumerate(zip(widened[:MOST_NAMED], spans, strict=False), 1):
+        height = top - _FAULT_ROW * row + 0.05
+        axes.hlines(height, begin, end, color=GREY, linewidth=points(2))
+        is_late = begin > 0.6 * length
+        write(axes, name, (end if is_late else begin, height), (0, 3), FINE, ha="right" if is_late else "left")
 
 
 def _draw_calls(axes: Axes, calls: Sequence[_Call], lanes: Sequence[str]) -> None:

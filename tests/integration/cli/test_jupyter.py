@@ -50,13 +50,11 @@ def test_the_lab_opens_the_lessons_with_its_own_kernel_and_pghc_and_says_what_ct
                 assert jupyter.post("/api/kernels", json={"name": "python3"}).is_success
                 assert jupyter.post("/api/terminals").is_success
                 until("the terminal has found pghc", lambda: found.exists() and found.read_text())
-            until("the browser has started", lambda: opened.exists() and opened.read_text())
-            shown = opened.read_text().strip()
             if not web_browser._is_wsl():
+                until("the browser has started", lambda: opened.exists() and opened.read_text())
                 [file] = tmp_path.glob("*.html")
-                assert shown == file.as_uri()
-                shown = file.read_text()
-            assert f"{address}/lab/tree/README.md?token={token}" in shown
+                assert opened.read_text().strip() == file.as_uri()
+                assert f"{address}/lab/tree/README.md?token={token}" in file.read_text()
         finally:
             lab.send_signal(signal.SIGINT)
             said = lab.communicate(timeout=120)[0]

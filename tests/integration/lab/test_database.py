@@ -368,3 +368,13 @@ def test_all_that_an_ended_block_leaves_says_where_the_database_exists(cluster):
         with pytest.raises(Exception, match=r"connection|closed") as raised:
             use()
         assert "exists only inside that block" in _line_for(raised.value)
+
+
+def test_sql_takes_each_form_of_query_that_psycopg_takes(cluster):
+    lab, text = Lab(cluster), "it's 100%"
+    queries = [
+        t"select {text} as text",
+        psycopg.sql.SQL("select {} as text").format(text),
+        b"select 'it''s 100%' as text",
+    ]
+    assert [lab.sql(US, query).text[0] for query in queries] == [text] * 3

@@ -47,11 +47,10 @@ def test_without_a_home_for_the_file_no_browser_gets_the_token_on_its_command_li
     assert opened.empty()
 
 
-def test_in_wsl2_windows_opens_the_address(tmp_path):
+def test_in_wsl2_no_program_gets_the_token(opened, tmp_path):
     os.environ["WSL_DISTRO_NAME"] = "Debian"
-    (got := tmp_path / "got").touch()
-    (tmp_path / "powershell.exe").write_text(f"#!/bin/sh\necho \"$@\" >'{got}'\n")
-    (tmp_path / "powershell.exe").chmod(0o755)
     web_browser.open_page(ADDRESS)
-    until("Windows has the address", lambda: ADDRESS in got.read_text())
+    web_browser.open_page("http://127.0.0.1:1/later", by_file=False)
+    assert opened.get(timeout=30).endswith("/later")
+    assert opened.empty()
     assert not list(tmp_path.glob("*.html"))

@@ -409,3 +409,9 @@ def test_an_extension_holds_for_one_student_and_until_its_time(tmp_path):
     assert [deadline.is_late("ann", time) for time in (noon, one, two)] == [False, False, True]
     assert [deadline.is_late("bo", time) for time in (noon, one, two)] == [False, True, True]
     assert not Deadline(tmp_path, "02", None).is_late("ann", two)
+
+
+def test_validate_refuses_a_handout_that_was_never_released_and_so_has_no_points(own, tmp_path):
+    mine = shutil.copytree(own, tmp_path / "mine")
+    with pytest.raises(BadInput, match="has no cell that is marked"):
+        validate(mine / NAME, own)

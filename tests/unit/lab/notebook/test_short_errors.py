@@ -39,3 +39,14 @@ def test_a_writers_error_is_shortened_only_if_the_writer_is_closed(kind):
     shell.showtraceback.assert_called_once()
     show(shell, kind, kind("us-east: the writer is closed."), None)
     assert "exists only inside that block" in shell._showtraceback.call_args.args[-1][0]
+
+
+def test_an_interrupt_shows_one_line_with_the_readers_place_and_the_next_step():
+    shell = Mock()
+    shorten_errors(shell)
+    caught, show = shell.set_custom_exc.call_args.args
+    with pytest.raises(caught) as interrupt:
+        raise KeyboardInterrupt
+    show(shell, KeyboardInterrupt, interrupt.value, None)
+    [line] = shell._showtraceback.call_args.args[-1]
+    assert line.startswith("KeyboardInterrupt: the cell was stopped at `raise KeyboardInterrupt`. In a lesson: run the")
