@@ -58,7 +58,7 @@ class Isolation(Levels):
     weakest of the broken levels, or is None. ``transactions`` are in the order in which they began, and T7 is the one
     with the index 7.
 
-    The verdict is on this history, and not on the server's setting. Without one of the first two levels, a read may be
+    The verdict is on this history, and not on the server's setting. Below the first level, a read may be
     arbitrarily old. No level is unknown if each key is read before it is written, and never gets a value twice. A
     repeated value can also hide an anomaly, so give a balance a stamp that is new in each write: ``(balance, stamp)``.
     """

@@ -12,6 +12,7 @@ from pghc.errors import BadInput
 from pghc.lab.call_results import first_line, is_refusal, values_of, why_not_written
 from pghc.lab.consistency import operations as limits
 from pghc.lab.consistency.checker import with_final_reads
+from pghc.lab.consistency.final_reads import check_finals
 from pghc.lab.consistency.operations import WRITE, Kind, Op, Operation, Value, check_object, history_is_full, remedy_for
 from pghc.lab.consistency.verdict import Failure
 from pghc.lab.isolation.open_transactions import OpenTransaction, Transactions
@@ -62,8 +63,8 @@ class History:
     def transaction(self, process: str, *, final: bool = False) -> AbstractContextManager[OpenTransaction]:
         """A ``with`` block for one attempt at a transaction. It gives an `OpenTransaction`, which you tell each step.
 
-        An error that a fault can cause only ends the block. After a misuse, the history gives no verdict.
-        ``final``: as for `read`. Together, the final transactions must read every key that was changed.
+        An error that a fault can cause only ends the block, and so does kazoo's ``BadVersionError``. After a misuse,
+        the history gives no verdict. ``final``: as for `read`. Such a transaction reads every key that was changed.
         """
         if self.kind != "transactions":
             raise BadInput(f"the history of a {self.kind} has no transactions", "Use `History(initial={...})`.")
@@ -98,6 +99,8 @@ class History:
         ``final=True`` tells that no further write will reach this server: the writers have stopped, the faults have
         ended, and replication has settled. An acknowledged write that the read lacks then counts as lost.
         """
+        if final:
+            check_finals(len(self._finals) + 1)
         place, operation = self._begin(process, "read", (), call)
         try:
             values = values_of(call(), self._object)

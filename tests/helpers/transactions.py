@@ -70,12 +70,16 @@ def _changed(transaction):
 
 def _run(transaction, visible, latest):
     """The state after the transaction, or None if it cannot have read what it says."""
-    own = {}
+    own, appended = {}, {}
     for op, key, value in transaction.steps:
         if op == "write":
             own[key] = value
         elif op == "append":
             own[key] = (*(own.get(key) or latest.get(key) or ()), value)
+            appended[key] = (*appended.get(key, ()), value)
+        elif key in appended:
+            if not any((*(state.get(key) or ()), *appended[key]) == value for state in visible):
+                return None
         elif not any(
             state.get(key) == (None if value == () else value) for state in ([own] if key in own else visible)
         ):
@@ -85,7 +89,8 @@ def _run(transaction, visible, latest):
 
 def any_history(chance):
     """The first values, and up to seven transactions with any anomaly, failures and timeouts."""
-    return ({}, _from_any_versions(chance)) if chance.random() < 0.3 else _from_a_bad_server(chance)
+    initial, history = ({}, _from_any_versions(chance)) if chance.random() < 0.3 else _from_a_bad_server(chance)
+    return dict.fromkeys("xyz") | initial, history
 
 
 def _transaction(process, steps, invoked, answered, outcome):

@@ -73,6 +73,7 @@ def test_another_right_answer_is_green(exercise: Lesson):
         ),
         ("writes", 'for key in entry["writes"]):', 'for key in entry["reads"]):', "a key that it writes"),
         ("writes", "    return True", "", "returns None"),
+        ("reads", '> entry["snapshot"]', '> max(entry["snapshot"], position - 1000)', "You commit entry 1501"),
         ("writes", "memory):\n", "_, memory={}):\n", "decide differently"),
         ("reads", 'for key in entry["reads"]):', 'for key in entry["writes"]):', "it has write skew"),
         ("reads", 'for key in entry["writes"]:', 'for key in [*entry["reads"], *entry["writes"]]:', "You abort"),

@@ -76,6 +76,9 @@ def _logs() -> Iterator[Sequence[Entry]]:
         yield log
     yield from smallest_first(_some_log, range(2, 7), 60)
     yield from smallest_first(_some_log, (30, 300), 3)
+    new_case()
+    others = [Entry(before, KEYS[2:3], KEYS[2:3]) for before in range(1, 1500)]
+    yield [_STANDING, *others, _STANDING]  # a transaction may take very long
 
 
 def _some_log(chance: Random, length: int) -> list[Entry]:

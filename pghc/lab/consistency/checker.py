@@ -53,11 +53,10 @@ def with_final_reads[P: Promises](kept: P, finals: Sequence[Operation]) -> P:
     """The same verdict, told which reads are final. One that lacks a write is then not merely stale."""
     if not finals:
         return kept
-    loss, lacking = lost_writes(kept.operations, finals, kept.kind)
+    loss, read, lacking = lost_writes(kept.operations, finals, kept.kind)
     broken = dict(kept.broken)
     if lacking:
-        write = min(lacking, key=span)
-        broken["linearizable"] = explanations.of_loss(write, lacking[write])
+        broken["linearizable"] = explanations.of_loss(lacking[0], read)
     return replace(
         kept,
         broken=broken,

@@ -4,58 +4,65 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pghc.errors import BadInput
 from pghc.host.wording import listed
-from pghc.lab.consistency.operations import Kind, Operation, span
+from pghc.lab.consistency.operations import Kind, Operation
 
-MOST_EXAMPLES = 5
+MOST_EXAMPLES, MOST_FINALS = 5, 100
 
 
 class Loss(NamedTuple):
-    """What the final reads show: ``lost`` of the ``acknowledged`` writes are missing, or more unless ``is_exact``.
+    """The final read that lacks most: ``lost`` of the ``acknowledged`` writes before it, or more unless ``is_exact``.
 
-    ``readers``: the processes whose final reads lack some. ``examples``: the first lost writes, in words.
+    ``examples``: the first lost writes, in words. ``finals_differ``: whether another final read has other values.
     """
 
     lost: int
     acknowledged: int
     is_exact: bool
-    readers: Sequence[str] = ()
-    examples: Sequence[str] = ()
+    reader: str
+    examples: Sequence[str]
+    finals_differ: bool
 
     def __str__(self) -> str:
         writes = f"{self.acknowledged:,} acknowledged write{'' if self.acknowledged == 1 else 's'}"
         if not self.lost:
-            return f"the final reads show no loss among {writes}"
-        readers = [str(reader) for reader in self.readers]
-        reads = f"read of {readers[0]} lacks" if len(readers) == 1 else f"reads of {listed(readers)} lack"
-        which = ", such as" if self.lost > len(self.examples) else ":"
+            return f"the final reads {'show' if self.is_exact else 'prove'} no loss among {writes}"
         count = f"{'' if self.is_exact else 'at least '}{self.lost:,}"
-        return f"data is lost, because the final {reads} {count} of {writes}{which} {listed(self.examples)}"
+        return f"data is lost, because the final read of {self.reader} lacks {count} of {writes}"
+
+    @property
+    def notes(self) -> list[str]:
+        """What a verdict says after its first sentence."""
+        which = "the lost writes include" if self.lost > len(self.examples) else "lost:"
+        first = f"{which} {listed(self.examples)}" if self.lost else str(self)
+        return [first, "the final reads differ from each other"] if self.finals_differ else [first]
+
+
+def check_finals(count: int) -> None:
+    if count > MOST_FINALS:
+        raise BadInput(f"a history cannot have more than {MOST_FINALS} final reads", "Mark only each server's last.")
 
 
 def lost_writes(
     operations: Sequence[Operation], finals: Sequence[Operation], kind: Kind
-) -> tuple[Loss, dict[Operation, Operation]]:
-    """The loss, and for each lost write a final read that lacks it. A write after a final read does not count."""
+) -> tuple[Loss, Operation, list[Operation]]:
+    """The loss, the final read that lacks most, and the writes that it lacks. A later write does not count."""
     writes = [each for each in operations if each.op != "read"]
-    acknowledged: set[Operation] = set()
-    lacking: dict[Operation, Operation] = {}
-    readers: dict[str, None] = {}
-    for read in finals:
-        earlier = [write for write in writes if write.before(read)]
-        acknowledged.update(earlier)
-        if kind == "register":  # a write that may be older than the final value has only been replaced
-            newest = _latest_answer([write for write in writes if write.values == read.values])
-            missing = [write for write in earlier if write.invoked > newest]
-        else:
-            shown = set(read.values)
-            missing = [write for write in earlier if write.values[0] not in shown]
-        if missing:
-            readers[read.process] = None
-        lacking = dict.fromkeys(missing, read) | lacking
-    examples = [write.told for write in sorted(lacking, key=span)[:MOST_EXAMPLES]]
-    return Loss(len(lacking), len(acknowledged), kind != "register", list(readers), examples), lacking
+    earlier = {read: [write for write in writes if write.before(read)] for read in finals}
+    missing = {read: _missing(read, earlier[read], writes, kind) for read in finals}
+    read = max(finals, key=lambda read: (len(missing[read]), len(earlier[read])))
+    examples = [write.told for write in missing[read][:MOST_EXAMPLES]]
+    differ = len({frozenset(each.values) for each in finals}) > 1
+    loss = Loss(len(missing[read]), len(earlier[read]), kind != "register", read.process, examples, differ)
+    return loss, read, missing[read]
 
 
-def _latest_answer(writes: Sequence[Operation]) -> float:
-    return max((math.inf if write.answered is None else write.answered for write in writes), default=-math.inf)
+def _missing(read: Operation, earlier: Sequence[Operation], writes: Sequence[Operation], kind: Kind) -> list[Operation]:
+    if kind != "register":
+        shown = set(read.values)
+        return [write for write in earlier if write.values[0] not in shown]
+    # A write that may be older than the final value has only been replaced
+    ends = (math.inf if each.answered is None else each.answered for each in writes if each.values == read.values)
+    newest = max(ends, default=-math.inf)
+    return [write for write in earlier if write.invoked > newest]

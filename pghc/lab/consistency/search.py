@@ -99,13 +99,15 @@ class Search:
         self._left = len(effects) - len(optional)
         self._needed = Counter(pair for n in effects if n not in optional for pair in effects[n].reads)
         self._supply = Counter(pair for effect in effects.values() for pair in effect.writes.items())
-        # The nodes without a blocker: their ranks, and the nodes themselves by what they read
-        self._ready: list[int] = []
+        # The nodes without a blocker, by what they read, and the ranks of those that are worth trying
         self._waiting: dict[Pair, set[int]] = defaultdict(set)
+        self._ready: list[int] = []
+        # Some can as well come just before their first reader. Those without a blocker, by what they write
+        self._can_wait = set(filter(self._matters_only_to_readers, optional))
+        self._offers: dict[Pair, set[int]] = defaultdict(set)
         for n in effects:
             if not self._blockers[n]:
                 self._add_ready(n)
-        self._can_wait = set(filter(self._matters_only_to_readers, optional))
 
     def order(self) -> list[int] | None:
         """An order that has all nodes but optional ones, or None if there is none. Raises `Undecided`."""
@@ -157,8 +159,6 @@ class Search:
         for key, value in reads:
             if self._state.get(key) != value:
                 return False
-        if n in self._can_wait and not any(map(self._waiting.get, writes.items())):
-            return False  # it can as well come just before its first reader
         for key, value in writes.items():
             old = key, self._state.get(key)
             own_need = 1 if old in reads and n not in self._optional else 0
@@ -170,7 +170,7 @@ class Search:
         """Whether the node has a single key, and precedes only its twin."""
         effect = self._effects[n]
         keys = {*effect.writes, *(key for key, _ in effect.reads)}
-        return len(keys) == 1 and all(self._effects[later] == effect for later in self._followers.get(n, ()))
+        return len(keys) == len(effect.writes) == 1 and all(self._effects[later] == effect for later in self._followers.get(n, ()))
 
     def _take(self, n: int) -> None:
         self._state |= self._effects[n].writes
@@ -203,11 +203,36 @@ class Search:
         return (self._nodes[rank] for rank in self._ready)  # not a copy, because backtracking restores the list
 
     def _add_ready(self, n: int) -> None:
-        insort(self._ready, self._rank[n])
-        for pair in self._effects[n].reads:
+        reads, writes = self._effects[n]
+        for pair in reads:
+            if not self._waiting[pair]:
+                self._list(self._offers.get(pair, ()))
             self._waiting[pair].add(n)
+        if n in self._can_wait:
+            [pair] = writes.items()
+            self._offers[pair].add(n)
+            if not self._waiting[pair]:
+                return
+        self._list([n])
 
     def _remove_ready(self, n: int) -> None:
-        del self._ready[bisect_left(self._ready, self._rank[n])]
-        for pair in self._effects[n].reads:
+        reads, writes = self._effects[n]
+        is_listed = True
+        if n in self._can_wait:
+            [pair] = writes.items()
+            self._offers[pair].remove(n)
+            is_listed = bool(self._waiting[pair])
+        if is_listed:
+            self._unlist([n])
+        for pair in reads:
             self._waiting[pair].remove(n)
+            if not self._waiting[pair]:
+                self._unlist(self._offers.get(pair, ()))
+
+    def _list(self, nodes: Iterable[int]) -> None:
+        for n in nodes:
+            insort(self._ready, self._rank[n])
+
+    def _unlist(self, nodes: Iterable[int]) -> None:
+        for n in nodes:
+            del self._ready[bisect_left(self._ready, self._rank[n])]

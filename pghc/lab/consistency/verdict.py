@@ -32,7 +32,8 @@ class Contradiction:
     anomaly: str = ""
 
     def __str__(self) -> str:
-        return f"not {self.promise}: {self.explanation}"
+        name = f" ({self.anomaly})" if self.anomaly else ""
+        return f"not {self.promise}{name}: {self.explanation}"
 
 
 def telling(those: Sequence[Operation], most: int = MOST_OPERATIONS_TOLD) -> list[Operation]:
@@ -133,8 +134,8 @@ class Promises:
                 f"the write of {stored.operation.told} counts as failed ({stored.error}), so if it has stored its "
                 "value, let its function return True, as `History.write` says"
             )
-        if self.loss and not self.lost:
-            notes.append(str(self.loss))
+        if self.loss:
+            notes += self.loss.notes
         judged = f"{len(self.operations):,} operations were judged as reads and unconditional writes of one {self.kind}"
         if outcomes := Counter(each.outcome for each in self.failures):
             judged += f", {outcomes['failed']:,} failed, and {outcomes['no answer']:,} got no answer"

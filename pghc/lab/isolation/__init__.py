@@ -11,7 +11,7 @@ read committed                       there is one order of commits in which each
                                      read from another was committed before it
 ===================================  ===========================================================================
 
-Each level includes those below it. The last three allow a read to be arbitrarily old. The dependencies and the short
+Each level includes those below it. All but the first allow a read to be arbitrarily old. The dependencies and the short
 names of the anomalies are Adya's (*Weak Consistency*, 1999). Reading them from the values that clients saw is the
 method of Elle (Kingsbury, Alvaro, 2020).
 

@@ -13,7 +13,7 @@ MEANINGS = {
     "circular information flow": ("G1c", "transactions have each seen the other's write"),
     "diverging list": ("", "two reads of one list disagree about its order"),
     "duplicate append": ("", "a list has a value twice that was appended once"),
-    "lost update": ("", "transactions have read one value and replaced it, without seeing each other"),
+    "lost update": ("", "a transaction has read a key, missed another's change to it, and changed it too"),
     "non-repeatable read": ("", "a transaction has read one key twice, and got two values"),
     "read skew": ("G-single", "a transaction has seen some effects of another, but not all"),
     "long fork": ("G-nonadjacent", "transactions have seen the same writes in different orders"),

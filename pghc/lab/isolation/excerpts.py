@@ -13,7 +13,7 @@ from pghc.lab.consistency.search import Budget, Pair, Undecided
 from pghc.lab.isolation.anomalies import Anomaly
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.levels import STRICT, Judge, Level
-from pghc.lab.isolation.transactions import Step
+from pghc.lab.isolation.verdict import MOST_SHOWN
 
 #: A transaction of an excerpt costs as much time as so many steps of a search.
 _STEPS_PER_TRANSACTION = 10
@@ -63,19 +63,20 @@ class _Excerpt:
                 each._replace(earlier=numbers[each.earlier], later=numbers[each.later]) for each in found.dependencies
             )
             return found._replace(numbers=tuple(numbers[n] for n in found.numbers), dependencies=tuple(edges))
-        those = sorted({*self._part, *self._latest_sources()})
+        those = (
+            numbers if len(numbers) <= MOST_SHOWN else dict.fromkeys([*self._part, *self._latest_sources(), *numbers])
+        )
         return Anomaly("", tuple(those), _keys_of(self._facts, self._part))
 
     def _wanted(self) -> dict[Pair, None]:
-        return dict.fromkeys(pair for n in self._part for step in self._reads(n) for pair in self._pairs(step))
-
-    def _reads(self, n: int) -> Iterator[Step]:
-        return (step for step in self._facts.transactions[n].steps if step.op == "read")
-
-    def _pairs(self, read: Step) -> list[Pair]:
-        if read.key in self._facts.lists and isinstance(read.value, tuple):
-            return [(read.key, value) for value in read.value]
-        return [(read.key, read.value)]
+        """The values that the part has read from others."""
+        wanted: dict[Pair, None] = {}
+        for n in self._part:
+            wanted |= dict.fromkeys(self._facts.told_reads[n])
+            for op, key, values in self._facts.transactions[n].steps:
+                if op == "read" and key in self._facts.lists and isinstance(values, tuple):
+                    wanted |= dict.fromkeys((key, value) for value in values)
+        return wanted
 
     def _possible_sources(self, pair: Pair) -> list[int]:
         """In real time, that is no write which began after the part, or which a like one had replaced before it."""
@@ -91,7 +92,7 @@ class _Excerpt:
         return [n for n in in_time if not earlier or facts.ends[n] >= earlier[-1]]
 
     def _latest_sources(self) -> Iterator[int]:
-        """For each read, the last writer of its value that began before it. These help a reader of the verdict."""
+        """For each read, the last writer of its value that began before it. Of many sources, these are shown first."""
         for n in self._part:
             for pair in self._facts.effects[n].reads:
                 writers = self._facts.writers.get(pair, [])

@@ -4,12 +4,13 @@ A list is treated as a key that holds its last value. An append then reads the v
 """
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
 
 from pghc.lab.consistency.search import Edge, Effect, Pair
 from pghc.lab.isolation.anomalies import Anomaly, Dependency
+from pghc.lab.isolation.refusals import unwritten
 from pghc.lab.isolation.transactions import Transaction, Values
 
 #: Stands for the writer of the first values.
@@ -38,6 +39,8 @@ class Facts:
         self._appends: dict[tuple[int, Hashable], list[Hashable]] = defaultdict(list)
         self._reads: dict[int, dict[Pair, None]] = {}  # in a fixed order, so that every run gives the same anomaly
         self.effects = {n: self._effect(n) for n, each in enumerate(transactions) if each.outcome != "failed"}
+        #: Later, the ``effects`` also get the value before each append.
+        self.told_reads = {n: list(reads) for n, reads in self._reads.items()}
         self.sure = {n for n in self.effects if transactions[n].outcome == "committed"}
         #: For an append that no read shows: the last value that is known to precede it.
         self.after: dict[int, list[Pair]] = defaultdict(list)
@@ -59,6 +62,16 @@ class Facts:
     def replaced(self, n: int, key: Hashable) -> Pair | None:
         """The key with the value that the transaction has read before it wrote it. None unless there is exactly one."""
         return self._replaced.get((n, key))
+
+    @cached_property
+    def replacers(self) -> dict[Pair, list[tuple[int, Hashable]]]:
+        """For a key's value, the transactions that have `replaced` it, each with its new value."""
+        found = defaultdict(list)
+        for (key, value), those in self.writers.items():
+            for n in those:
+                if old := self.replaced(n, key):
+                    found[old].append((n, value))
+        return found
 
     @cached_property
     def _replaced(self) -> dict[tuple[int, Hashable], Pair | None]:
@@ -121,15 +134,21 @@ class Facts:
         return None
 
     def _list_reads(self, n: int) -> Iterator[tuple[Hashable, tuple[Hashable, ...]]]:
+        """Each read of a list, without the reader's own appends, which others may still overtake."""
+        own: Counter[Hashable] = Counter()
         for op, key, value in self.transactions[n].steps:
-            if op == "read" and key in self.lists:
+            if op == "append":
+                own[key] += 1
+            elif op == "read" and key in self.lists:
                 assert isinstance(value, tuple)
-                yield key, value
+                yield key, value[: len(value) - own[key]]
 
     def _dirty_read(self, reader: int, key: Hashable, value: Hashable) -> Anomaly:
         """The anomaly of a value that no other transaction has left behind."""
         steps = {("write", key, value), ("append", key, value)}
         writers = [n for n, each in enumerate(self.transactions) if not steps.isdisjoint(each.steps)]
+        if not writers:
+            raise unwritten(self.transactions[reader], key, value)
         writer = min(writers, key=lambda n: (n == reader, abs(n - reader)))
         if writer == reader:
             return Anomaly("", (reader,), (key,))

@@ -1,23 +1,25 @@
 """Counts the committed writes that a final read lacks. Those are lost, and not merely late."""
 
 import math
-from collections import defaultdict
-from collections.abc import Hashable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Mapping, Sequence
 
 from pghc.errors import BadInput
 from pghc.lab.consistency.final_reads import MOST_EXAMPLES, Loss
 from pghc.lab.consistency.search import Pair
 from pghc.lab.isolation.facts import Facts
-from pghc.lab.isolation.transactions import Step, shown, shown_key
+from pghc.lab.isolation.transactions import Step, Transaction, shown, shown_key
 
 #: The number of a transaction, and one of its steps.
 Write = tuple[int, Step]
+#: By key.
+Writes = Mapping[Hashable, list[Write]]
 
 
 def lost_writes(facts: Facts) -> tuple[Loss | None, frozenset[int]]:
     """The loss, or None without a final read, and the transactions that have lost a write.
 
-    Raises `BadInput` if the final reads leave out a key, because a lost row is easily not told.
+    Raises `BadInput` if a final read leaves out a key, because a lost row is easily not told.
     """
     transactions = facts.transactions
     committed = [n for n, each in enumerate(transactions) if each.outcome == "committed"]
@@ -30,29 +32,34 @@ def lost_writes(facts: Facts) -> tuple[Loss | None, frozenset[int]]:
         last_writes = {step.key: step for step in transactions[n].steps if step.op == "write"}
         for step in [*appends, *last_writes.values()]:
             writes[step.key].append((n, step))
-    told = {step.key for final in finals for step in final.steps}
-    for key, [(n, _), *_] in writes.items():
-        if key not in told and facts.ends[n] < finals[-1].invoked:
-            what = f"no final read tells {shown_key(key)}, which {transactions[n].process} has changed"
+    earlier = [_before(facts, final, writes) for final in finals]
+    missing = [_missing(facts, final, those) for final, those in zip(finals, earlier, strict=True)]
+    counts = [sum(map(len, those.values())) for those in earlier]
+    worst = max(range(len(finals)), key=lambda place: (len(missing[place]), counts[place]))
+    lost = sorted(missing[worst], key=lambda write: write[0])
+    examples = [_in_words(step) for _, step in lost[:MOST_EXAMPLES]]
+    is_exact = facts.lists.issuperset(earlier[worst])
+    differ = len({frozenset(final.steps) for final in finals}) > 1
+    loss = Loss(len(lost), counts[worst], is_exact, finals[worst].process, examples, differ)
+    return loss, frozenset(n for n, _ in lost)
+
+
+def _before(facts: Facts, final: Transaction, writes: Writes) -> Writes:
+    """The writes that were acknowledged before the final read began."""
+    earlier = {key: [write for write in those if facts.ends[write[0]] < final.invoked] for key, those in writes.items()}
+    return {key: those for key, those in earlier.items() if those}
+
+
+def _missing(facts: Facts, final: Transaction, writes: Writes) -> list[Write]:
+    values = {step.key: step.value for step in final.steps}
+    missing = []
+    for key, those in writes.items():
+        if key not in values:
+            what = f"the final read of {final.process} does not tell {shown_key(key)}, which was changed"
             raise BadInput(what, "Tell each key, also one whose row is missing: `t.read(key, None)`.")
-    acknowledged: set[Write] = set()
-    lost: set[Write] = set()
-    readers: dict[str, None] = {}
-    for final in finals:
-        for _, key, value in final.steps:
-            earlier = [(n, step) for n, step in writes.get(key, ()) if facts.ends[n] < final.invoked]
-            acknowledged.update(earlier)
-            missing = (
-                _not_in_list(value, earlier) if key in facts.lists else _not_built_on(facts, (key, value), earlier)
-            )
-            if missing:
-                lost.update(missing)
-                readers[final.process] = None
-    examples = [
-        _in_words(step) for _, step in sorted(lost, key=lambda write: (write[0], str(write[1])))[:MOST_EXAMPLES]
-    ]
-    is_exact = all(step.op == "append" for _, step in acknowledged)
-    return Loss(len(lost), len(acknowledged), is_exact, list(readers), examples), frozenset(n for n, _ in lost)
+        is_list = key in facts.lists
+        missing += _not_in_list(values[key], those) if is_list else _not_built_on(facts, (key, values[key]), those)
+    return missing
 
 
 def _not_in_list(seen: Hashable, appends: Sequence[Write]) -> list[Write]:
@@ -78,10 +85,30 @@ def _not_built_on(facts: Facts, final: Pair, writes: Sequence[Write]) -> list[Wr
         [(_, value)] = filter(None, before)
     else:
         return []  # these values only explain each other
+    sources = facts.sources((key, value), reader=len(facts.transactions))
+    if not sources:
+        return []  # a dirty read shows nothing about committed values
     root_ended = max((facts.ends[n] for n in facts.writers.get((key, value), ())), default=-math.inf)
-    newer = [(n, step) for n, step in writes if facts.transactions[n].invoked > root_ended]
+    heirs = _heirs(facts, (key, value)) if len(sources) == 1 else set()
+    newer = [(n, step) for n, step in writes if n in heirs or facts.transactions[n].invoked > root_ended]
     surviving = {step.value: n for n, step in newer if step.value in on_the_way}
     return [(n, step) for n, step in newer if surviving.get(step.value) != n]
+
+
+def _heirs(facts: Facts, root: Pair) -> set[int]:
+    """The transactions that have replaced the root, or a value that only such transactions have written."""
+    key = root[0]
+    found: set[int] = set()
+    left = [root]
+    times: Counter[Pair] = Counter()
+    while left:
+        for n, value in facts.replacers.get(left.pop(), ()):
+            if n not in found:
+                found.add(n)
+                times[key, value] += 1
+                if times[key, value] == len(facts.writers[key, value]) and facts.initial.get(key) != value:
+                    left.append((key, value))
+    return found
 
 
 def _in_words(write: Step) -> str:

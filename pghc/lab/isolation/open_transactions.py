@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Literal
 
 import psycopg
+from kazoo.exceptions import BadVersionError
 from psycopg.pq import TransactionStatus
 
 from pghc.errors import BadInput
@@ -39,14 +40,14 @@ class Transactions:
         with self.lock:
             if process in self._busy:
                 raise self.misuse(two_at_once(process))
-            self.size.add_transaction()
+            self.size.add_transaction(final=final)
             self._busy.add(process)
             self._all.append(transaction := OpenTransaction(self, process, final=final))
         try:
             yield transaction
         except BaseException as error:
             transaction._end_block(error)  # noqa: SLF001  # not for users
-            if not is_transient(error):
+            if not (is_transient(error) or isinstance(error, BadVersionError)):
                 raise
         else:
             transaction._end_block(None)  # noqa: SLF001

@@ -15,9 +15,8 @@ def lost_update(facts: Facts) -> Anomaly | None:
     """A value that was read and replaced more often than it came about. It breaks snapshot isolation."""
     replacers: dict[Pair, list[int]] = defaultdict(list)
     for n in sorted(facts.sure):
-        reads, writes = facts.effects[n]
-        for pair in reads:
-            if pair[0] in writes:
+        for pair in facts.told_reads[n]:
+            if pair[0] in facts.effects[n].writes:
                 replacers[pair].append(n)
     times = {pair: _times_written(facts, pair) for pair, those in replacers.items() if len(those) > 1}
     found = [pair for pair in times if len(replacers[pair]) > times[pair]]

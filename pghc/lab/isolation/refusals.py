@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 from pghc.errors import BadInput
+from pghc.lab.consistency.final_reads import check_finals
 from pghc.lab.consistency.operations import MOST_OPERATIONS, MOST_VALUES, are_names, history_is_full, is_time
 from pghc.lab.consistency.values import as_text, frozen
 from pghc.lab.isolation.transactions import Step, Transaction, Values, shown, shown_key
@@ -29,7 +30,7 @@ def checked(transactions: Iterable[Transaction], initial: Values) -> tuple[Trans
     found = []
     size = Size()
     for each in map(_copy_of, transactions):
-        size.add_transaction(has_failed=each.outcome == "failed")
+        size.add_transaction(has_failed=each.outcome == "failed", final=each.final)
         size.add_steps(each.steps)
         found.append(each)
     if not found:
@@ -45,14 +46,18 @@ class Size:
     """Counts what a history holds, and raises `BadInput` before it passes a limit."""
 
     def __init__(self) -> None:
-        self._attempts = self._failed = self._steps = self._values = 0
+        self._attempts = self._failed = self._finals = self._steps = self._values = 0
 
-    def add_transaction(self, *, has_failed: bool = False) -> None:
+    def add_transaction(self, *, has_failed: bool = False, final: bool = False) -> None:
+        if final:
+            check_finals(self._finals + 1)
         if self._attempts == MOST_ATTEMPTS:
             raise history_is_full(MOST_ATTEMPTS, "transactions")
         if self._attempts - self._failed == MOST_OPERATIONS and not has_failed:
             raise history_is_full(MOST_OPERATIONS, "transactions that have not failed")
         self._attempts += 1
+        if final:
+            self._finals += 1
         if has_failed:
             self.note_failure()
 
@@ -124,14 +129,14 @@ class _Writes:
     """Who has written each value, also in a transaction that failed. A read of any other value is a mistake."""
 
     def __init__(self, transactions: Sequence[Transaction], initial: Values) -> None:
-        self._initial = initial
-        self._written: dict[Hashable, dict[Hashable, set[int]]] = defaultdict(lambda: defaultdict(set))
+        self._transactions, self._initial = transactions, initial
+        self._written: dict[Hashable, dict[Hashable, dict[int, None]]] = defaultdict(lambda: defaultdict(dict))
         self._appended: dict[Hashable, set[Hashable]] = defaultdict(set)
         may_be_in_list = set()
         for n, each in enumerate(transactions):
             for op, key, value in each.steps:
                 if op == "write":
-                    self._written[key][value].add(n)
+                    self._written[key][value][n] = None
                 elif op == "append":
                     if value is None or (each.outcome != "failed" and (key, value) in may_be_in_list):
                         what = (
@@ -177,19 +182,27 @@ class _Writes:
             raise _own_write_ignored(transaction, read)
         if not self._appended[read.key].issuperset(read.value):
             value = next(each for each in read.value if each not in self._appended[read.key])
-            raise _unwritten(transaction, read.key, value, next(iter(self._appended[read.key])))
+            raise unwritten(transaction, read.key, value, next(iter(self._appended[read.key])))
 
     def _check_value(self, n: int, transaction: Transaction, read: Step) -> None:
         _, key, value = read
         first = self._initial.get(key)
         written = self._written.get(key, {})
         is_empty_list = value in (None, ()) and first in (None, ()) and not written
-        if value == first or is_empty_list or any(writer != n for writer in written.get(value, ())):
+        if value == first or is_empty_list:
+            return
+        if transaction.answered is None and written:
+            return  # it may be a compare-and-set that has expected this value in vain
+        writer = next((self._transactions[each] for each in written.get(value, ()) if each != n), None)
+        if writer and key not in self._initial and writer.invoked > (transaction.answered or writer.invoked):
+            what = f"{transaction.process} {read} before any transaction began to write that"
+            raise BadInput(what, "Give the key's first value in `initial`.")
+        if writer:
             return
         if value in written:
             what = f"{transaction.process} {read}, which only the same transaction writes, and later"
             raise BadInput(what, "Tell the read of the old value, and then the write of the new one.")
-        raise _unwritten(transaction, key, value, next(iter(written), None) if first is None else first)
+        raise unwritten(transaction, key, value, next(iter(written), None) if first is None else first)
 
 
 def _own_write_ignored(transaction: Transaction, read: Step) -> BadInput:
@@ -198,7 +211,7 @@ def _own_write_ignored(transaction: Transaction, read: Step) -> BadInput:
     return BadInput(what, remedy)
 
 
-def _unwritten(transaction: Transaction, key: Hashable, value: Hashable, example: Hashable) -> BadInput:
+def unwritten(transaction: Transaction, key: Hashable, value: Hashable, example: Hashable = None) -> BadInput:
     what = f"{transaction.process} read {value!r:.100} from {shown_key(key)}, but no transaction has written that"
     if None not in (value, example) and type(value) is not type(example):
         return BadInput(what, f"Other values of that key look like {example!r:.100}. Give all the same type.")

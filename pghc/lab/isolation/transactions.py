@@ -2,11 +2,12 @@
 
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Literal, NamedTuple
+from uuid import UUID
 
 Outcome = Literal["committed", "failed", "unknown"]
 Values = Mapping[Hashable, Hashable]
 
-_ITEMS_SHOWN, _LETTERS_SHOWN, _STEPS_SHOWN = 4, 40, 6
+_ITEMS_SHOWN, _LETTERS_SHOWN, _STEPS_SHOWN = 8, 40, 6
 
 
 class Step(NamedTuple):
@@ -62,10 +63,13 @@ def in_words(steps: Sequence[Step]) -> list[str]:
 
 
 def shown(value: object) -> str:
-    """A value in a few letters. Of a long list, that is its end."""
+    """A value in a few letters. Of a long list, these are its ends."""
     if isinstance(value, tuple):
-        rest = f"… {len(value) - _ITEMS_SHOWN:,} more, " if len(value) > _ITEMS_SHOWN else ""
-        return f"[{rest}{', '.join(map(shown, value[-_ITEMS_SHOWN:]))}]"
+        if len(value) <= _ITEMS_SHOWN:
+            return f"[{', '.join(map(shown, value))}]"
+        return f"[{shown(value[0])}, … {len(value) - 3:,} more …, {shown(value[-2])}, {shown(value[-1])}]"
+    if isinstance(value, UUID):
+        return f"…{value.hex[-6:]}"
     return _short(repr(value) if isinstance(value, str) else str(value))
 
 

@@ -11,7 +11,7 @@ from pghc.host.wording import listed
 from pghc.lab.consistency.final_reads import Loss
 from pghc.lab.isolation.anomalies import MEANINGS, Anomaly, Dependency
 from pghc.lab.isolation.levels import LEVELS, Level
-from pghc.lab.isolation.transactions import Step, Transaction, Values, in_words
+from pghc.lab.isolation.transactions import Step, Transaction, Values, in_words, shown_key
 
 #: A violation may have more transactions, but a text or a figure shows only so many.
 MOST_SHOWN = 8
@@ -53,7 +53,7 @@ class Violation:
         change = self._change(earlier, key)
         if why == "wr":
             return f"T{later} saw T{earlier}'s {change.as_noun}"
-        return f"T{later} {'followed' if change.op == 'append' else 'replaced'} T{earlier}'s {change.as_noun}"
+        return f"T{later} changed {shown_key(key)} after T{earlier}'s {change.as_noun}"
 
     def _change(self, n: int, key: Hashable) -> Step:
         """The last change of this key by this transaction. In a dirty read, it is the one that was read."""
@@ -70,6 +70,8 @@ class Violation:
         lines = [f"T{n}: {_with_outcome(self.transactions[n])}" for n in shown]
         if len(self.transactions) > len(shown):
             lines.append(f"{len(self.transactions) - len(shown):,} more transactions are marked in the table")
+        if self.dependencies and any(self.transactions[n].outcome == "unknown" for n in shown):
+            lines.append("A transaction without an answer has committed if a committed one has read its write")
         for each in self.dependencies[:MOST_SHOWN]:
             lines.append(f"T{each.earlier} must come before T{each.later}, because {self.reason(each)}")
         return lines
@@ -144,8 +146,8 @@ class Levels:
     def _notes(self) -> list[str]:
         counts = self.counts
         notes = [f"Transactions: {listed(f'{count:,} {outcome}' for outcome, count in counts.items())}."]
-        if self.loss and not self.lost:
-            notes.append(f"{_capitalized(str(self.loss))}.")
+        if self.loss:
+            notes += [f"{_capitalized(note)}." for note in self.loss.notes]
         if self.unknown:
             notes.append("For a definite verdict, read each key before you write it, and never write a value twice.")
         return notes

@@ -48,7 +48,8 @@ def calls(judged: Mapping[str, Promises], heading: str = "") -> Plot:
         title(axes, _panel_title(name, kept, len(drawn[name])))
     panels[-1].set_xlabel("time runs to the right, not to scale; a bar leads from a call to its answer")
     if any(kept.why_no_more for kept in judged.values()):
-        red = Line2D([], [], color=RED, linewidth=5, label="a read that breaks a guarantee")
+        or_lost = ", or a lost write" if any(kept.lost for kept in judged.values()) else ""
+        red = Line2D([], [], color=RED, linewidth=5, label=f"a read that breaks a guarantee{or_lost}")
         legend_below(plot, handles=[red])
     description = "; ".join(f"{name}: {kept}" for name, kept in judged.items())
     alt = f"Calls and answers in the order of time, what contradicts in red. {description}"
@@ -117,7 +118,7 @@ def _bars(kept: Promises, operations: Sequence[Operation], lanes: Sequence[str])
         lane_index = lanes.index(operation.process)
         is_stale = kept.kind != "register" and _is_stale(operation, operations)
         faults = ["stale"] if is_stale and not kept.lost else []
-        faults += broken.get(operation, [])
+        faults += ["lost"] if operation in kept.lost_writes else broken.get(operation, [])
         text = f"{operation.op}s {told_about(operation, values)}"
         bars.append(_Bar(operation, text, lane_index, columns[start], columns[end], ", ".join(faults)))
     return bars

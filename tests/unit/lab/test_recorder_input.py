@@ -152,7 +152,8 @@ def recorded(kind, *calls):
 
 def test_a_write_that_the_final_read_lacks_is_lost_and_one_that_arrives_late_is_not():
     lost, late = recorded("set", 1, 2, 3, [2], [2]), recorded("set", 1, 2, [], [1, 2])
-    assert lost.summary == "data is lost, because the final read of Bob lacks 2 of 3 acknowledged writes: 1 and 3"
+    assert lost.summary == "data is lost, because the final read of Bob lacks 2 of 3 acknowledged writes"
+    assert "lost: 1 and 3" in str(lost)
     assert (lost.lost, lost.table().lost.tolist()) == (2, [True, False, True, False, False])
     assert recorded("set", 1, 2, [1]).why_no_more.anomaly == "lost write"
     assert lost.plot().heading.startswith("Data is lost")
@@ -195,7 +196,12 @@ def add_one(history, process, n, commit=lambda: True):
 
 @pytest.mark.parametrize(
     ("commit", "outcome"),
-    [(lambda: False, "failed"), (raising(NotCommitted()), "failed"), (raising(MaybeCommitted()), "unknown")],
+    [
+        (lambda: False, "failed"),
+        (raising(NotCommitted()), "failed"),
+        (raising(BadVersionError()), "failed"),
+        (raising(MaybeCommitted()), "unknown"),
+    ],
 )
 def test_a_commit_tells_whether_its_transaction_may_have_happened(commit, outcome):
     history = History(initial={"n": 0})

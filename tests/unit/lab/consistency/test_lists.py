@@ -162,7 +162,7 @@ def remembering(operations: list[Operation], those: list[Operation] | tuple[Oper
 def test_the_explanation_is_what_contradicted_first_in_words() -> None:
     kept = decide(story("p + a, q : a, r :, q : a, p + b, r :"))
     assert str(kept) == (
-        "sequentially consistent; not linearizable: p appended a; r read nothing: "
+        "sequentially consistent; not linearizable (stale read): p appended a; r read nothing: "
         "no order that keeps real time explains this; "
         "6 operations were judged as reads and unconditional writes of one list"
     )

@@ -102,6 +102,8 @@ def test_each_cycle_is_closed_is_in_the_graph_and_fits_its_level():
         ("A a log 1, a log 3; B a log 2; C r log 1 2 3", "none", "dirty write"),
         ("A a log 1; B a log 2; C r log 1 2; D r log 2 1", "none", "diverging list"),
         ("A a log 1; C r log 1 1", "none", "duplicate append"),
+        ("A a log 1, r log 1; B a log 2, r log 2", COMMITTED, "lost update"),
+        ("A r x 3, w x 4 ? | B r x 0, w x 1", STRICT, ""),
         ("A w x 1 ? | B r x 0 | B r x 1", STRICT, ""),
         ("A w x 1 ? | B r x 1 | C r x 0", SESSION, "stale read"),
         ("A r x 0, w x 1; B r x 0, w x 2 !", STRICT, ""),
@@ -161,7 +163,7 @@ def test_a_violation_without_a_name_has_the_reads_that_nothing_explains():
     noise = " | ".join(f"C r y {n}, w y {n + 1}" for n in range(40))
     verdict = judged(f"{noise} | A w x 1; B w x 2; C w x 1; D w x 2 | E r x 1; F r x 2")
     assert verdict.summary == "The history is serializable in each client's order, but is not strictly serializable"
-    assert [each.process for each in verdict.why_no_more.transactions.values()] == ["C", "D", "E", "F"]
+    assert [each.process for each in verdict.why_no_more.transactions.values()] == list("ABCDEF")
 
 
 @pytest.mark.parametrize(
@@ -195,18 +197,21 @@ def test_a_search_that_gives_up_says_unknown_and_how_to_avoid_that(monkeypatch):
 @pytest.mark.parametrize(
     ("text", "lost", "said"),
     [
-        ("A a log 1 | A a log 2 | A a log 3 ? | B r log 1 .", 1, "lacks 1 of 2 acknowledged writes: 2 in log"),
+        ("A a log 1 | A a log 2 | A a log 3 ? | B r log 1 .", 1, "lacks 1 of 2 acknowledged writes."),
         ("A a log 1 | B r log 1 . | A a log 2", 0, "no loss among 1 acknowledged write."),
         (
             "A r x 0, w x 1 | A r x 1, w x 2 | A r x 2, w x 3 | B r x 1 .",
             2,
-            "at least 2 of 3 acknowledged writes: x = 2",
+            "Lost: x = 2 and x = 3.",
         ),
         ("A r x 0, w x 1; B r x 0, w x 1 | A r x 1, w x 2 | C r x 2 .", 1, "at least 1 of 3"),
         ("A w x 1 | B w x 2 | C r x 2 .", 0, "no loss"),
         ("A w x 1; B w x 2 | C r x 1 .", 0, "no loss"),
         ("A w x 1 | B w x 2 | C r x 1 .; D r x 2 .", 1, "the final read of C lacks"),
         ("A w x 1 ? | B w x 2 | C r x 1 .", 0, "no loss"),
+        ("A w x 1 ? | B r x 1, w x 2 | B r x 2, w x 3 | C r x 1 .", 2, "at least 2 of 2"),
+        ("A r x 0, w x 1 | B r x 1, w x 2 ! | C r x 2 .", 0, "aborted read"),
+        ("A r x 0, w x 1; B r x 0, w x 2 | C r x 1 .; D r x 2 .", 1, "The final reads differ from each other."),
         ("A w seat 1 | C r seat - .", 1, "seat = 1"),
         ("A w x 1 | C r x 0", None, "stale read"),
         ("A w x 1 | C r x 0 ! | C r x 1", None, "strictly serializable"),
@@ -254,7 +259,10 @@ def test_no_write_is_called_lost_in_a_history_that_is_strictly_serializable():
         (story("A a log 1; B w log 2"), "is also written"),
         (story("A a z 1; B r z 1"), "z is a list"),
         (story("A w x 1; A w x 2"), "two transactions at once"),
-        (story("A w x 1, w y 1 | B r x 1 ."), "no final read tells y"),
+        (story("A w x 1, w y 1 | B r x 1 .; C r x 1, r y 1 ."), "read of B does not tell y"),
+        (story("A r z 0, w z 1 | A r z 1, w z 0"), "before any transaction began.*`initial`"),
+        (story("A r x 3, w x 4 ? | B r x 4"), "read 3 from x"),
+        (story(" | ".join(["A r x 0 ."] * 101)), "more than 100 final reads"),
         (story("A w x 1 ."), "only reads"),
         ([Transaction("A", [("read", "x", (0,))], 0, 1)], "look like 0"),
         ([Transaction("A", [("read", "1", None), ("write", 1, 1)], 0, 1)], "both the key '1' and the key 1"),
@@ -279,3 +287,14 @@ def test_each_limit_is_refused(limit, monkeypatch):
     monkeypatch.setattr(refusals, limit, 1)
     with pytest.raises(BadInput, match="more than 1 "):
         judged("A w x 1 !; B w x 2 !")
+
+
+def test_a_counter_whose_timeouts_are_retried_is_decided_in_steps_that_grow_with_its_length(monkeypatch):
+    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    attempts = (f"A r x {n}, w x {n + 1}" for n in range(2000))
+    assert judged(" | ".join(f"{each} ? | {each}" if n % 10 == 0 else each for n, each in enumerate(attempts)))
+
+
+def test_an_append_that_has_read_nothing_is_not_said_to_have_missed_a_value():
+    why = judged("A a log 1; B r log, a log 2 | C r log 1 2").why_no_more
+    assert [each.why for each in why.dependencies] == ["ww", "rw"]
