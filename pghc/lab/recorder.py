@@ -57,7 +57,6 @@ class History:
         self._lock = threading.Lock()
         self._records: list[Operation | Failure] = []
         self._finals: list[Operation] = []
-        self._written = {initial} if kind == "register" else set()
         self._operations = self._values = 0  # those that are judged, or are in flight
 
     def transaction(self, process: str, *, final: bool = False) -> AbstractContextManager[OpenTransaction]:
@@ -178,15 +177,13 @@ class History:
             if self._operations >= limits.MOST_OPERATIONS:
                 raise history_is_full(limits.MOST_OPERATIONS, "operations")
             self._operations += 1
-            self._written.update(values)
             operation = Operation(process, op, values, time.monotonic_ns(), None)
             self._records.append(Failure(operation, "no answer", ""))
             return len(self._records) - 1, operation
 
     def _count_values(self, values: Sequence[Value]) -> None:
-        """Raise `BadInput` if `decide` would refuse a read of these values."""
+        """Raise `BadInput` if the history has no room for these values."""
         with self._lock:
-            limits.check_unwritten(set(values) - self._written)
             if self._values + len(values) > limits.MOST_VALUES:
                 raise history_is_full(limits.MOST_VALUES, "values")
             self._values += len(values)

@@ -108,7 +108,7 @@ def history_is_full(most: int, things: str) -> BadInput:
     return BadInput(f"a history cannot have more than {most:,} {things}", remedy)
 
 
-def check_unwritten(values: Collection[Value]) -> None:
+def _check_unwritten(values: Collection[Value]) -> None:
     """Raise `BadInput` if reads have returned so many values without a write that the object cannot have been empty."""
     if len(values) > MOST_UNWRITTEN:
         what = f"{len(values):,} values were read, but never written, such as {next(iter(values))!r:.100}"
@@ -173,7 +173,7 @@ def _check_values(operations: Sequence[Operation], kind: Kind, initial: Value | 
         raise BadInput(f"{_words(twice)} was {PAST_TENSE[WRITE[kind]]} twice", remedy)
     possible = {*written} if initial is None else {*written, initial}
     unwritten = set(chain.from_iterable(each.values for each in operations)) - possible
-    check_unwritten(unwritten)
+    _check_unwritten(unwritten)
     by_text = {as_text(value): value for value in possible} if unwritten else {}
     for value in unwritten:
         if as_text(value) in by_text:

@@ -170,7 +170,9 @@ class Search:
         """Whether the node has a single key, and precedes only its twin."""
         effect = self._effects[n]
         keys = {*effect.writes, *(key for key, _ in effect.reads)}
-        return len(keys) == len(effect.writes) == 1 and all(self._effects[later] == effect for later in self._followers.get(n, ()))
+        return len(keys) == len(effect.writes) == 1 and all(
+            self._effects[later] == effect for later in self._followers.get(n, ())
+        )
 
     def _take(self, n: int) -> None:
         self._state |= self._effects[n].writes

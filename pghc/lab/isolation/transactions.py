@@ -2,12 +2,11 @@
 
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Literal, NamedTuple
-from uuid import UUID
 
 Outcome = Literal["committed", "failed", "unknown"]
 Values = Mapping[Hashable, Hashable]
 
-_ITEMS_SHOWN, _LETTERS_SHOWN, _STEPS_SHOWN = 8, 40, 6
+_ITEMS_SHOWN, _LETTERS_SHOWN, _STEPS_SHOWN = 8, 30, 6
 
 
 class Step(NamedTuple):
@@ -68,8 +67,6 @@ def shown(value: object) -> str:
         if len(value) <= _ITEMS_SHOWN:
             return f"[{', '.join(map(shown, value))}]"
         return f"[{shown(value[0])}, … {len(value) - 3:,} more …, {shown(value[-2])}, {shown(value[-1])}]"
-    if isinstance(value, UUID):
-        return f"…{value.hex[-6:]}"
     return _short(repr(value) if isinstance(value, str) else str(value))
 
 
@@ -78,4 +75,5 @@ def shown_key(key: object) -> str:
 
 
 def _short(text: str) -> str:
-    return text if len(text) <= _LETTERS_SHOWN else f"{text[: _LETTERS_SHOWN - 1]}…"
+    """Of a long text, both ends, because ids may differ at either."""
+    return text if len(text) <= _LETTERS_SHOWN else f"{text[:7]}…{text[-7:]}"

@@ -173,8 +173,6 @@ def test_a_limit_is_met_while_recording_and_the_history_can_still_be_judged(monk
     history = History("set")
     history.write("Alice", 0, lambda: False)
     history.write("Alice", 1, list)
-    with pytest.raises(BadInput, match="100,000 values were read, but never written"):
-        history.read("Bob", lambda: range(2, 100_002))
     history.read("Bob", lambda: [1])
     with pytest.raises(BadInput, match="more than 1 values"):
         history.read("Bob", lambda: [1])
@@ -182,6 +180,14 @@ def test_a_limit_is_met_while_recording_and_the_history_can_still_be_judged(monk
     with pytest.raises(BadInput, match="more than 3 operations"):
         history.write("Alice", 3, pytest.fail)
     assert history.decide()
+
+
+def test_a_table_that_was_full_at_first_is_refused_before_it_can_fill_the_memory():
+    history = History("set")
+    history.write("Alice", -1, list)
+    history.read("Bob", lambda: range(100_000))
+    with pytest.raises(BadInput, match="100,000 values were read, but never written"):
+        history.decide()
 
 
 # Transactions
