@@ -34,7 +34,7 @@ class Dependency(NamedTuple):
 
 
 class Anomaly(NamedTuple):
-    """``name``: one of `MEANINGS`. ``numbers``: its transactions, in the order of their cycle if they form one."""
+    """An anomaly of `MEANINGS`. ``numbers``: its transactions, in the order of their cycle if they form one."""
 
     name: str
     numbers: tuple[int, ...]

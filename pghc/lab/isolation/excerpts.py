@@ -7,13 +7,13 @@ order of the history gives an order of the excerpt, and an excerpt that breaks a
 from bisect import bisect_left
 from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 
 from pghc.lab.consistency.checker import minimal
 from pghc.lab.consistency.search import Budget, Pair, Undecided
 from pghc.lab.isolation.anomalies import Anomaly
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.levels import STRICT, Judge, Level
-from pghc.lab.isolation.verdict import MOST_SHOWN
 
 #: A transaction of an excerpt costs as much time as so many steps of a search.
 _STEPS_PER_TRANSACTION = 10
@@ -33,7 +33,7 @@ def cut_down(facts: Facts, level: Level, stuck: int) -> Anomaly:
     with suppress(Undecided):
         while count < len(nearest) and not violates(nearest[:count]):
             count *= 2
-        return _Excerpt(facts, level, minimal(nearest[:count], violates)).anomaly()
+        return _Excerpt(facts, level, minimal(nearest[:count], violates)).anomaly(budget)
     return Anomaly("", tuple(nearest), _keys_of(facts, [stuck]))
 
 
@@ -54,7 +54,7 @@ class _Excerpt:
         excerpt = [transactions[n]._replace(steps=steps[n]) for n in self.numbers]
         self.judge = Judge(Facts(excerpt, facts.initial))
 
-    def anomaly(self) -> Anomaly:
+    def anomaly(self, budget: Budget) -> Anomaly:
         """With fewer possible sources, an excerpt may have an anomaly with a name."""
         numbers = self.numbers
         found = self.judge.anomaly(self._level)
@@ -63,10 +63,20 @@ class _Excerpt:
                 each._replace(earlier=numbers[each.earlier], later=numbers[each.later]) for each in found.dependencies
             )
             return found._replace(numbers=tuple(numbers[n] for n in found.numbers), dependencies=tuple(edges))
-        those = (
-            numbers if len(numbers) <= MOST_SHOWN else dict.fromkeys([*self._part, *self._latest_sources(), *numbers])
-        )
+        sources = [n for n in numbers if n not in self._part and self._facts.transactions[n].answered is not None]
+        needed = minimal(sources, partial(self._violates_with, budget))
+        those = sorted({*self._part, *needed, *self._latest_sources()})
         return Anomaly("", tuple(those), _keys_of(self._facts, self._part))
+
+    def _violates_with(self, budget: Budget, sources: Sequence[int]) -> bool:
+        """Whether it breaks the level even if all other sources may have happened at any later time, or never."""
+        kept = {*self._part, *sources}
+        budget.spend(_STEPS_PER_TRANSACTION * len(self.numbers))
+        excerpt = [
+            each if n in kept else each._replace(answered=None, outcome="unknown")
+            for n, each in zip(self.numbers, self.judge.facts.transactions, strict=True)
+        ]
+        return not Judge(Facts(excerpt, self._facts.initial)).keeps(self._level, budget)
 
     def _wanted(self) -> dict[Pair, None]:
         """The values that the part has read from others."""
@@ -92,7 +102,7 @@ class _Excerpt:
         return [n for n in in_time if not earlier or facts.ends[n] >= earlier[-1]]
 
     def _latest_sources(self) -> Iterator[int]:
-        """For each read, the last writer of its value that began before it. Of many sources, these are shown first."""
+        """For each read, the last writer of its value that began before it. These help a reader of the verdict."""
         for n in self._part:
             for pair in self._facts.effects[n].reads:
                 writers = self._facts.writers.get(pair, [])
