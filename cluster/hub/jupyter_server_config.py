@@ -10,7 +10,8 @@ c.ServerApp.jpserver_extensions = {
     "nbgrader.server_extensions.course_list": False,
     "nbgrader.server_extensions.validate_assignment": False,
     "pghc.course.marking.validate_button": True,
-    "nbgrader.server_extensions.formgrader": Path("nbgrader_config.py").exists(),  # a teacher starts in the course
+    "nbgrader.server_extensions.formgrader": False,
+    "pghc.course.marking.manual_marks": Path("nbgrader_config.py").exists(),  # a teacher starts in the course
 }
 c.LabApp.custom_css = True
 # Each closed notebook keeps a kernel of 160 MB. The cluster belongs to the server, so a kernel may end

@@ -14,4 +14,4 @@ fi
 exec npm exec --yes --ignore-scripts --no-update-notifier --package "@biomejs/biome@$biome" -- \
     biome check --config-path .ci/biome.jsonc --error-on-warnings "$@" \
     pghc/lab/live/static/*.js pghc/lab/live/static/*.css pghc/lab/live/static/*.json \
-    pghc/course/jupyter/config/labextensions/*/*.js docs/_static/*.js
+    pghc/course/jupyter/config/labextensions/*/*.js pghc/course/marking/*.js docs/_static/*.js

@@ -17,6 +17,7 @@ from tornado import web
 from traitlets.config import Config
 
 from pghc.course.marking.configuration import migrate_configuration
+from pghc.course.marking.manual_marks import add_marking_routes
 from pghc.course.marking.nbgrader_program import own_settings
 from pghc.errors import BadInput
 from pghc.host import web_browser
@@ -84,6 +85,7 @@ def _new_server(root: Path, options: list[str]) -> ServerApp:
     others = rf"(?!(?:{'|'.join(_SERVED)})$).*"
     server.web_app.add_handlers(".*$", [("/", web.RedirectHandler, {"url": _FIRST_PAGE, "permanent": False})])
     server.web_app.add_handlers(".*$", [(others, _RefusingHandler), (_SUBMITTED_FILE, _InertFilesHandler)])
+    add_marking_routes(server)
     formgrader = _CourseFormgrader(parent=server, log=server.log)
     formgrader.root_dir = str(root)
     formgrader.initialize(options)
