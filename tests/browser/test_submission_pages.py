@@ -195,6 +195,14 @@ def test_the_feedback_has_the_teachers_comment_and_no_page_of_the_students_own(f
     assert {file.name for file in feedback.parent.iterdir()} == {feedback.name, "timestamp.txt"}
 
 
+@pytest.mark.parametrize("shows", ["list", "submission"])
+def test_no_link_of_formgrader_leads_to_a_page_that_it_refuses(served, visit, shows):
+    page, _ = visit(served[2] if shows == "submission" else "/formgrader/gradebook")
+    links = page.locator("a[href^='/']").evaluate_all("links => links.map(link => link.getAttribute('href'))")
+    assert "/formgrader/gradebook" in links
+    assert [link for link in links if served[1].get(link).is_error] == []
+
+
 def test_no_script_in_a_link_to_formgrader_runs(visit):
     _, said = visit("/formgrader/gradebook/" + quote(f'";{ran("link")};"'))
     assert "ran in link" not in said

@@ -9,6 +9,7 @@ import signal
 import sys
 from pathlib import Path
 
+from jinja2 import ChoiceLoader, DictLoader, PrefixLoader
 from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.serverapp import ServerApp
 from nbgrader.server_extensions.formgrader.formgrader import FormgradeExtension
@@ -37,6 +38,13 @@ _REFUSAL = f"""<!doctype html>
 <p>This server offers only <a href="{_FIRST_PAGE}">Manual Grading</a>.
 For all else, use <code>make release</code>, <code>make mark</code> and <code>make return</code>.</p>
 """
+#: nbgrader's menus and its link to the live notebook would lead to that refusal
+_MENU = f'<li class="active"><a href="{_FIRST_PAGE}">Manual Grading</a></li>'
+_WITH_MENU = {
+    name: '{% extends "nbgrader/' + name + '" %}{% block sidebar %}' + _MENU + "{% endblock %}"
+    for name in ("base.tpl", "gradebook_base.tpl")
+}
+_WITHOUT_LIVE_NOTEBOOK = '$(".live-notebook a").removeAttr("data-link href title");'
 
 
 class _RefusingHandler(JupyterHandler):
@@ -85,13 +93,15 @@ def _new_server(root: Path, options: list[str]) -> ServerApp:
     others = rf"(?!(?:{'|'.join(_SERVED)})$).*"
     server.web_app.add_handlers(".*$", [("/", web.RedirectHandler, {"url": _FIRST_PAGE, "permanent": False})])
     server.web_app.add_handlers(".*$", [(others, _RefusingHandler), (_SUBMITTED_FILE, _InertFilesHandler)])
-    add_marking_routes(server)
+    add_marking_routes(server, _WITHOUT_LIVE_NOTEBOOK)
     formgrader = _CourseFormgrader(parent=server, log=server.log)
     formgrader.root_dir = str(root)
     formgrader.initialize(options)
     formgrader.init_tornado_settings(server.web_app)
     formgrader.init_handlers(server.web_app)
-    server.web_app.settings["nbgrader_jinja2_env"].autoescape = True  # its lists repeat parts of their address
+    pages = server.web_app.settings["nbgrader_jinja2_env"]
+    pages.autoescape = True  # its lists repeat parts of their address
+    pages.loader = ChoiceLoader([DictLoader(_WITH_MENU), PrefixLoader({"nbgrader": pages.loader}), pages.loader])
     signal.signal(signal.SIGINT, signal.getsignal(signal.SIGTERM))  # Jupyter would ask before it stops
     server.io_loop.add_callback(_announce, server)
     return server
