@@ -12,6 +12,7 @@ from pghc.course.marking.exchange import (
     read_submissions,
     write_submission,
 )
+from pghc.course.marking.file_names import has_lost_characters
 from pghc.course.marking.nbgrader_program import Nbgrader, log_messages
 from pghc.course.marking.submissions import Submissions, known_uploads, later_uploads, remember_later_upload
 
@@ -86,6 +87,11 @@ class Collection:
                 )
             if not self._submissions.is_from_download(student):
                 continue
+            if has_lost_characters(upload):
+                self.to_review.append(
+                    f"{student}: this is the id of {upload.prefix.rstrip('_/')} in Formgrader and grades.csv, "
+                    "because nbgrader would misread the other characters."
+                )
             if has_submitted(self._exchange, student, self._name):
                 self.to_review.append(f"{student}: the download overrides the hub. Remove their file to undo that.")
             if upload.is_late and not is_refused:

@@ -167,6 +167,12 @@ def is_from_canvas(upload: Upload) -> bool:
     return bool(upload.number) and not _MOODLE.match(upload.prefix)
 
 
+def has_lost_characters(upload: Upload) -> bool:
+    """Whether the student's id lacks more of their name than the comma of "Lee, Ann"."""
+    name = unicodedata.normalize("NFC", upload.prefix).replace(",", "")
+    return _as_id(name) != name
+
+
 def _numbered_id(found: re.Match[str]) -> str:
     return _as_id(f"{found['name']}_{found['number']}".replace(" ", "_"))
 

@@ -13,8 +13,9 @@ from pghc.course.marking import exchange
 from pghc.course.marking.collecting import Collection
 from pghc.course.marking.deadlines import Deadline
 from pghc.course.marking.exchange import add_witness, for_nbgrader, from_nbgrader
+from pghc.course.marking.file_names import uploads_in
 from pghc.course.marking.nbgrader_program import Nbgrader
-from pghc.course.marking.submissions import Submissions
+from pghc.course.marking.submissions import Submissions, remember_uploads
 
 
 @pytest.fixture
@@ -213,3 +214,22 @@ def test_a_submission_belongs_to_the_owner_of_its_folder_and_no_link_is_followed
     collected, problems = collect(tmp_path)
     assert list(collected) == ["bo"]
     assert [problem.split()[3] for problem in problems] == ["cy", "di", "ed"]
+
+
+def test_the_review_list_names_each_id_that_has_lost_more_than_a_comma(tmp_path, monkeypatch):
+    course = tmp_path / "course"
+    archive, release = course / "downloaded/02/archive", course / "release/02"
+    for folder in (archive, release):
+        folder.mkdir(parents=True)
+    (release / "02.ipynb").touch()
+    for name in ("=6^2", "ann[2]", "bo", "Lee, Zoe\N{COMBINING DIAERESIS}_4711_assignsubmission_file"):
+        (archive / f"{name}_02.ipynb").touch()
+    uploads = {upload.student: upload for upload in uploads_in(archive, release).values()}
+    remember_uploads(course, "02", uploads)
+    for student in uploads:
+        (course / "submitted" / student / "02").mkdir(parents=True)
+    monkeypatch.setattr(Nbgrader, "run_or_raise", lambda *_: "")
+    collection = Collection(Submissions(course, "02"), tmp_path / "exchange", Deadline(course, "02", None))
+    collection.run()
+    said = [line.partition(" in Formgrader")[0] for line in collection.to_review]
+    assert said == ["6^2: this is the id of =6^2", "ann2: this is the id of ann[2]"]
