@@ -17,6 +17,7 @@
   const bar = $('<div id="not-saved" role="alert" class="alert alert-danger" hidden>')
     .css({ position: "fixed", inset: "auto 0 0", margin: 0, zIndex: 1040, fontSize: "16px", overflowWrap: "anywhere" })
     .appendTo("body");
+  $("body").css("padding-bottom", "120px"); // so that the bar does not cover the last field
   // Requests go out one at a time, so that an older value cannot overtake a newer one
   let queue = Promise.resolve();
 
