@@ -189,3 +189,23 @@ def test_a_recovery_that_looks_before_it_proposes_is_overtaken_by_the_coordinato
 )
 def test_a_wrong_recovery_is_red_with_its_run(exercise: Lesson, part, instead, reason):
     assert re.match(f"RED.*{reason}", exercise.mistake("recover", part, instead), re.DOTALL)
+
+
+FIRST_SET_WINS = """
+from kazoo.exceptions import BadVersionError
+
+def decide(zk, transaction_id, proposal):
+    zk.ensure_path(path := f"/{transaction_id}")
+    with suppress(BadVersionError):
+        zk.set(path, proposal.encode(), version=0)
+    return zk.get(path)[0].decode()
+"""
+
+
+@pytest.mark.exhaustive("a further right answer, whose check takes seconds")
+def test_a_recovery_may_use_a_decision_in_which_the_first_set_wins(lesson: Lesson):
+    try:
+        assert lesson.answer("decide", FIRST_SET_WINS).startswith("GREEN")
+        assert lesson.answer("recover", WITH_THE_LESSONS_FUNCTIONS).startswith("GREEN")
+    finally:
+        lesson.run(lesson.solution("decide"))

@@ -196,16 +196,19 @@ class _Transfer:
         return True
 
     def _decide(self, proposal: str) -> str:
+        """Decide in a way that fits both kinds of right `decide`: the first create wins, or the first set."""
         path = f"/{self.id}"
-        try:
+        with suppress(NodeExistsError):
             self._zk.create(path, proposal.encode())
-        except NodeExistsError:
-            with suppress(NoNodeError):
-                stored: bytes = self._zk.get(path)[0]
-                if stored in (b"commit", b"abort"):
-                    return stored.decode()
-            raise self._case.wrong(f"The coordinator finds the znode {path} without 'commit' or 'abort'.") from None
-        return proposal
+        with suppress(NoNodeError):
+            stored, stat = self._zk.get(path)
+            decision: str = stored.decode(errors="replace")
+            if stat.version == 0:
+                decision = decision or proposal
+                self._zk.set(path, decision.encode())
+            if decision in OPPOSITE:
+                return decision
+        raise self._case.wrong(f"The coordinator finds the znode {path} without 'commit' or 'abort'.")
 
 
 # Recovery
