@@ -32,7 +32,7 @@ def test_the_lab_opens_the_lessons_with_its_own_kernel_and_pghc_and_says_what_ct
     stale = {"argv": ["/gone/python"], "display_name": "Old", "language": "python"}
     (tmp_path / "kernels/python3/kernel.json").write_text(json.dumps(stale))
     shell, found = tmp_path / "shell", tmp_path / "found"
-    shell.write_text(f"#!/bin/sh\ncommand -v pghc >'{found}'\nread -r line\n")
+    shell.write_text(f"#!/bin/sh\npwd -P >'{tmp_path}/cwd'\ncommand -v pghc >'{found}'\nread -r line\n")
     shell.chmod(0o755)
     env = os.environ | dict.fromkeys(("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR"), str(tmp_path))
     env |= {"JUPYTER_PREFER_ENV_PATH": "0", "PGHC_DIR": str(cluster.directory), "SHELL": str(shell), "PATH": os.defpath}
@@ -59,6 +59,7 @@ def test_the_lab_opens_the_lessons_with_its_own_kernel_and_pghc_and_says_what_ct
             lab.send_signal(signal.SIGINT)
             said = lab.communicate(timeout=120)[0]
     assert Path(found.read_text().strip()) == Path(sys.executable).with_name("pghc")
+    assert Path((tmp_path / "cwd").read_text().strip()) == (tmp_path / "lessons").resolve()
     assert not list(tmp_path.glob("*.html"))
     assert "The cluster still runs" in said
     assert "Nothing is left" not in said
