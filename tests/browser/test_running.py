@@ -10,6 +10,7 @@ from playwright.sync_api import Locator, Page, expect
 from pghc.course.copies.lesson_files import NO_ANSWER, nbgrader_metadata
 from tests.browser.test_student import (
     RESULT_IS_IN_VIEW,
+    WAIT_MS,
     address_of,
     choose,
     is_last_step_of_saving,
@@ -73,6 +74,36 @@ def test_what_is_typed_after_a_double_click_replaces_the_placeholder_and_is_no_s
     expect(page.locator(".jp-Cell.jp-mod-active .cm-content")).to_have_text("a bad box")
     wait_until(page, "the answer is saved", lambda: "a bad box" in file.read_text())
     assert [cell.source for cell in nbformat.read(file, 4).cells] == ["A question", "a bad box"]
+
+
+def test_what_is_typed_after_a_click_on_plus_reaches_the_new_cell(page, lab, lessons):
+    file = lessons / "inserted.ipynb"
+    write_notebook(file, nbformat.v4.new_markdown_cell("Try it" + "\n\nline" * 40))  # the new cell is out of view
+    page.goto(address_of(file.name, lab))
+    page.get_by_text("| Idle").wait_for()
+    page.get_by_text("Try it", exact=True).last.click()
+    plus = page.locator(".jp-NotebookPanel-toolbar [data-command='notebook:insert-cell-below']")
+    code = "with lab.database(SCHEMA) as db:"
+    for button in (plus, plus, page.get_by_text("Click to add a cell")):
+        button.click()
+        expect(page.locator(".jp-Cell.jp-mod-active .cm-content:focus")).to_have_text("", timeout=WAIT_MS)
+        page.keyboard.type(code)
+    page.keyboard.press("Escape")
+    expect(page.locator(".jp-Notebook.jp-mod-commandMode")).to_be_visible(timeout=WAIT_MS)
+    page.keyboard.type("bb")  # the shortcut stays in command mode
+    wait_until(page, "the cells are saved", lambda: file.read_text().count('"cell_type": "code"') == 5)
+    assert [cell.source for cell in nbformat.read(file, 4).cells[1:]] == [code, code, code, "", ""]
+
+
+@pytest.mark.exhaustive("a convenience: a click also answers the dialog")
+def test_a_dialog_that_the_student_has_opened_takes_enter(page, lab, lessons):
+    write_notebook(lessons / "restarted.ipynb", "1")
+    page.goto(address_of("restarted.ipynb", lab))
+    page.get_by_text("| Idle").wait_for()
+    choose(page, "Kernel", "Restart Kernel…")
+    expect(page.locator(".jp-Dialog button", has_text="Restart")).to_be_focused(timeout=WAIT_MS)
+    with page.expect_request("**/restart?*"):
+        page.keyboard.press("Enter")
 
 
 def test_cells_run_in_their_order_while_the_kernel_starts_restarts_or_is_shut_down(page, lab, lessons):

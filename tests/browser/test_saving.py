@@ -1,8 +1,10 @@
 """The JupyterLab of `pghc lab` saves every few seconds. On a busy laptop, one save begins before another has ended."""
 
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
+import nbformat
 import pytest
 from playwright.sync_api import Page, Route, expect
 
@@ -10,12 +12,14 @@ from tests.browser.test_student import (
     UNSAVED_TAB,
     WAIT_MS,
     address_of,
+    choose,
     is_last_step_of_saving,
     new_tab,
     running_lab,
     wait_until,
     write_notebook,
 )
+from tests.helpers.waiting import until
 
 pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles it
 
@@ -46,8 +50,9 @@ def file(request, lab, home) -> Path:
 
 
 @pytest.fixture
-def editor(chromium, lab, file) -> Iterator[Page]:
+def editor(chromium, lab, home, file) -> Iterator[Page]:
     """The page, with the cursor at the end of the file's text. All that opening has changed is saved."""
+    shutil.rmtree(home / "lab/user-settings", ignore_errors=True)  # those of `stop_autosaves`
     with new_tab(chromium) as page:
         page.clock.install()  # it runs as usual, until a test sets it forward
         page.goto(address_of(file.name, lab))
@@ -189,11 +194,29 @@ def test_the_student_can_save_a_file_without_changes_and_so_restore_it(editor, f
 
 
 def stop_autosaves(page: Page) -> None:
-    """One slow save makes JupyterLab wait ten times as long before the next."""
-    write = hold_an_autosave(page)
-    page.clock.fast_forward("00:25")
+    """Turn them off as a user would, and leave the cursor at the end of the text."""
+    choose(page, "Settings", "Autosave Documents")
+    page.locator(".lm-MenuBar-item", has_text="Settings").click()
+    item = page.locator(".lm-Menu-item", has_text="Autosave Documents")
+
+    def is_off() -> bool:
+        page.locator(".lm-MenuBar-item", has_text="Tabs").hover()  # an open menu is not drawn again
+        page.locator(".lm-MenuBar-item", has_text="Settings").hover()
+        return "lm-mod-toggled" not in item.get_attribute("class")
+
+    wait_until(page, "autosave is off", is_off)
+    page.keyboard.press("Escape")
+    page.locator(".cm-content", has_text="# start").click()
+    page.keyboard.press("End")
+
+
+def test_one_slow_save_does_not_delay_the_next(editor, file):
+    write = hold_an_autosave(editor)
+    editor.clock.fast_forward("00:25")  # so JupyterLab would wait for 250 s
     write.continue_()
-    expect(page.locator(UNSAVED_TAB)).to_have_count(0, timeout=WAIT_MS)
+    wait_until_saved(editor, file, "first")
+    editor.keyboard.insert_text(" second")
+    wait_until_saved(editor, file, "first second")
 
 
 def test_closing_with_save_keeps_what_is_typed_during_that_save(editor, file):
@@ -220,4 +243,86 @@ def test_closing_the_browsers_tab_asks_first_and_saves_for_a_student_who_stays(e
     with editor.expect_event("dialog") as question:
         editor.close(run_before_unload=True)
     question.value.dismiss()
-    wait_until_saved(editor, file, "first last")
+    wait_until_saved(editor, file, "opened last")
+    editor.keyboard.insert_text(" again")
+    editor.keyboard.press("ControlOrMeta+s")
+    wait_until_saved(editor, file, "last again")
+    assert not kept(file)
+
+
+def kept(file: Path) -> list[Path]:
+    return list(file.parent.glob(f"kept/{file.stem[:50]}.*{file.suffix}"))
+
+
+def close_and_leave(page: Page) -> None:
+    """Close the browser's tab. As in a real one, no save gets beyond its first request."""
+    page.route("**/api/contents/**", lambda _: None)
+    page.on("dialog", lambda question: question.accept())
+    with page.expect_event("close"):
+        page.close(run_before_unload=True)
+
+
+@pytest.mark.parametrize(
+    "file", [".ipynb", pytest.param(".py", marks=pytest.mark.exhaustive("a further kind of file"))], indirect=True
+)
+def test_what_is_typed_just_before_the_browsers_tab_closes_is_saved(editor, file):
+    editor.keyboard.insert_text("\nprint('x' * 300_000)")  # as large as a lesson's figures
+    if file.suffix == ".ipynb":
+        editor.keyboard.press("Control+Enter")
+        wait_until_saved(editor, file, "x" * 300_000)
+    stop_autosaves(editor)
+    editor.keyboard.press("ControlOrMeta+End")
+    editor.keyboard.type(" # the last words")
+    close_and_leave(editor)
+    until("the text is saved", lambda: "000) # the last words" in file.read_text(), WAIT_MS / 1000)
+    if file.suffix == ".ipynb":
+        assert nbformat.read(file, 4).cells[0].outputs[0].text == "x" * 300_000 + "\n"
+    assert not kept(file)
+
+
+def work_in_a_new_tab(chromium, lab: str, file: Path) -> str:
+    """Returns the content of the file."""
+    with new_tab(chromium) as page:
+        page.goto(address_of(file.name, lab).replace("/lab/", "/lab/workspaces/new/"))
+        page.get_by_text("| Idle").wait_for()
+        page.locator(".cm-content", has_text="# start").fill("# start of newer work")
+        wait_until_saved(page, file, "newer work")
+    return file.read_text()
+
+
+def test_typing_on_in_an_old_tab_overwrites_nothing_and_a_click_on_overwrite_keeps_a_copy(chromium, lab, editor, file):
+    newer = work_in_a_new_tab(chromium, lab, file)
+    editor.keyboard.type(" No, because")
+    dialog = editor.locator(".jp-Dialog", has_text="File Changed")
+    expect(dialog.get_by_role("button", name="Overwrite")).to_be_focused(timeout=WAIT_MS)
+    opened = dialog.element_handle()
+    editor.keyboard.type(" the system\n")
+    for key in ("Shift+Enter", "Control+Enter", "ArrowLeft", "Space", "Tab", "Enter"):
+        editor.keyboard.press(key)
+    assert opened.is_visible()
+    assert file.read_text() == newer
+
+    dialog.get_by_role("button", name="Overwrite").click()
+    wait_until(editor, "the old tab has saved", lambda: "opened No" in file.read_text())
+    [copy] = kept(file)
+    assert copy.read_text() == newer
+    editor.get_by_text(f"is kept in kept/{copy.name}").wait_for()
+    editor.locator(".jp-DirListing-item", has_text="README.md").dblclick()
+    editor.get_by_role("link", name=f"kept/{copy.name}").click()
+    editor.locator(".cm-content", has_text="newer work").wait_for()
+
+
+def test_an_old_tab_reloads_when_the_student_returns_to_it_and_says_so(editor, file):
+    file.write_text(file.read_text().replace("opened", "of newer work"))
+    editor.evaluate("dispatchEvent(new FocusEvent('focus'))")  # under Playwright, every tab always has the focus
+    dialog = editor.locator(".jp-Dialog", has_text="File Reloaded")
+    dialog.wait_for()
+    expect(editor.locator(".cm-content")).to_have_text("# start of newer work", timeout=WAIT_MS)
+    editor.keyboard.type("a bad box\n")  # as shortcuts, these letters add and cut cells
+    expect(dialog).to_be_visible()
+    editor.keyboard.press("Control+Shift+Enter")
+    editor.locator(".cm-content").click()
+    editor.keyboard.press("End")
+    editor.keyboard.insert_text(" and more")
+    wait_until_saved(editor, file, "newer work and more")
+    assert not kept(file)

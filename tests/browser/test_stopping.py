@@ -70,7 +70,7 @@ def test_ctrl_c_saves_first_even_if_it_is_pressed_twice(chromium, running_cluste
         time.sleep(0.3)  # or the two would arrive as one. Meanwhile Playwright holds the save back
         lab.send_signal(signal.SIGINT)
         assert "Not saved:" not in last_words(page, lab)
-        assert "first last" in file.read_text()
+        assert "opened last" in file.read_text()
 
 
 def test_shut_down_names_a_notebook_that_cannot_be_saved_and_waits_for_it(chromium, running_cluster, tmp_path, file):
@@ -88,7 +88,7 @@ def test_shut_down_names_a_notebook_that_cannot_be_saved_and_waits_for_it(chromi
         said = last_words(page, lab)
         assert "Not saved yet: mine.ipynb" in said
         assert "Traceback" not in said
-        assert "first last" in file.read_text()
+        assert "opened last" in file.read_text()
 
 
 def test_an_old_tab_saves_and_runs_once_the_lab_has_started_again(chromium, running_cluster, tmp_path, file):

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from pghc.course.copies import student_copy
+from pghc.course.copies import kept_versions, student_copy
 from pghc.course.copies.lesson_files import originals
 from pghc.course.copies.notebook_files import BeyondLimit, read_json
 from pghc.errors import BadInput
@@ -27,6 +27,8 @@ IN_A_BEGUN_LESSON = (
 )
 #: The titles of the lessons that need Docker begin with this number.
 ON_KUBERNETES = "05"
+#: The start page names this many kept versions.
+NEWEST_KEPT = 5
 
 _PART = "<!-- PGHC adds this part, so write your notes elsewhere: {digest} -->\n\n{section}<!-- End of the part -->\n\n"
 #: JupyterLab gives all lines the endings that the file has.
@@ -66,7 +68,7 @@ def progress_lines(directory: Path) -> list[str]:
         lines.append(NO_MARKS)
         lines += [f"  {lesson.title:{width}}  {_state(lesson)}" for lesson in progress.lessons]
         lines.append(_where_to_continue(progress, with_file))
-    return lines + _damaged_files(progress, str)
+    return lines + _kept_versions(directory, str) + _damaged_files(progress, str)
 
 
 def _section(progress: _CourseProgress) -> str:
@@ -75,7 +77,10 @@ def _section(progress: _CourseProgress) -> str:
     def link(lesson: _LessonProgress) -> str:
         return f"[{lesson.title}]({quote(os.fsencode(_file_name(progress, lesson)))})"
 
-    paragraphs = ["## Your progress"]
+    def link_to_file(name: str) -> str:
+        return f"[{_as_plain_text(name)}]({quote(os.fsencode(name))})"
+
+    paragraphs = ["## Your progress", *_kept_versions(progress.directory, link_to_file)]
     if begun := [lesson for lesson in progress.lessons if lesson.is_begun]:
         paragraphs.append(f"**{_where_to_continue(progress, link)}** {IN_A_BEGUN_LESSON}")
         rows = [f"| {link(lesson)} | {_state(lesson)} |" for lesson in begun]
@@ -104,6 +109,15 @@ def _where_to_continue(progress: _CourseProgress, name: Callable[[_LessonProgres
     if without_docker and without_docker[0] is not lessons[0]:
         sentence += f" It needs Docker. Without it, continue with {name(without_docker[0])}."
     return sentence
+
+
+def _kept_versions(directory: Path, shown: Callable[[str], str]) -> list[str]:
+    if not (names := kept_versions.kept_in(directory)):
+        return []
+    listed = ", ".join(map(shown, names[:NEWEST_KEPT]))
+    more = f", and {len(names) - NEWEST_KEPT} older ones" if len(names) > NEWEST_KEPT else ""
+    remedy = "If any of your work is missing, copy it from there. Then delete the kept file."
+    return [f"A file was changed in two places, so the lab has kept the other version: {listed}{more}. {remedy}"]
 
 
 def _damaged_files(progress: _CourseProgress, shown: Callable[[str], str]) -> list[str]:
@@ -223,7 +237,7 @@ def _notebooks_in(directory: Path) -> Iterator[Path]:
     for place in PLACES:
         for path in sorted(directory.glob(place)):
             is_hidden = any(part.startswith(".") for part in path.relative_to(directory).parts)
-            if path.is_file() and not is_hidden:
+            if path.is_file() and not is_hidden and path.parent != directory / kept_versions.FOLDER:
                 yield path
 
 

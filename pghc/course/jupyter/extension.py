@@ -56,6 +56,7 @@ def _link_jupyter_server_extension(server: ServerApp) -> None:
     defaults = server_settings.for_students()
     if page := _deliver_lessons(server):
         defaults["ServerApp.default_url"] = defaults["LabApp.default_url"] = f"/lab/tree/{quote(page)}"
+        defaults["KeepingFiles.lessons"] = str(Path(page).parent)
     _set_defaults(server, defaults)
     for jupyterlab in server.extension_manager.extension_apps.get("jupyterlab", ()):
         jupyterlab.extra_labextensions_path.append(str(server_settings.SETTINGS / "labextensions"))

@@ -10,9 +10,8 @@ from pathlib import Path
 from queue import Empty
 from typing import Any
 
-from jupyter_server.services.contents.largefilemanager import AsyncLargeFileManager
-
 from pghc.course.copies.progress import is_start_page, with_progress, without_progress
+from pghc.course.jupyter.saving import KeepingFiles
 from pghc.lab.notebook.progress_line import VANISHES
 
 VIEW = "application/vnd.jupyter.widget-view+json"
@@ -23,12 +22,12 @@ NOTE = "<p><i>To make or change a choice, run this cell again.</i></p>"
 ANSWER_SECONDS = 2.0
 
 
-class LessonFiles(AsyncLargeFileManager):
-    """Jupyter's usual access to files, with `drop_dead_widgets` for notebooks, and `with_progress` for start pages."""
+class LessonFiles(KeepingFiles):
+    """The access to files, with `drop_dead_widgets` for notebooks, and `with_progress` for start pages."""
 
     async def get(self, *args: Any, **kwargs: Any) -> Any:
         """Read a file for Jupyter."""
-        file = await AsyncLargeFileManager.get(self, *args, **kwargs)
+        file = await KeepingFiles.get(self, *args, **kwargs)
         if file["type"] == "notebook" and file["content"]:
             _drop_progress_lines(file["content"])
             alive = await self._living_widgets(file["path"]) if _widget_outputs(file["content"]) else None
@@ -42,7 +41,7 @@ class LessonFiles(AsyncLargeFileManager):
         """Write a file for Jupyter, without what `get` has added to it."""
         if model.get("format") == "text" and isinstance(model.get("content"), str):
             model = model | {"content": without_progress(model["content"])}
-        return await AsyncLargeFileManager.save(self, model, path)
+        return await KeepingFiles.save(self, model, path)
 
     async def _living_widgets(self, path: str) -> Collection[str] | None:
         """The ids of the widgets in the kernel of this notebook. None if a kernel runs, but does not say."""

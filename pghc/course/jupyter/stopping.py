@@ -2,6 +2,9 @@
 
 Each tab keeps a WebSocket open, and sends the list of its unsaved files whenever that changes. Any message to a tab
 makes it save, and answer with that list. The message's text, if it has one, is shown to the student.
+
+A tab that is about to close has no time for a save. It sends each unsaved file with a draft, and the server saves the
+drafts when the WebSocket closes. If the student stays, the tab saves as usual, and its next list has no drafts.
 """
 
 import asyncio
@@ -21,6 +24,8 @@ from jupyter_server.services.shutdown import ShutdownHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 from tornado.websocket import WebSocketClosedError, WebSocketHandler
+
+from pghc.course.jupyter.saving import KeepingFiles
 
 #: For a usual save. Another Ctrl-C does not shorten this time, because Jupyter's users press it twice by habit.
 SAVE_SECONDS = 5.0
@@ -73,6 +78,7 @@ class TabSocket(WebSocketMixin, WebSocketHandler, JupyterHandler):
 
     def initialize(self, tabs: Tabs) -> None:
         self.tabs = tabs
+        self.drafts: dict[str, dict[str, Any]] = {}
 
     @ws_authenticated
     @authorized("write", "contents")  # type: ignore[untyped-decorator]
@@ -80,12 +86,28 @@ class TabSocket(WebSocketMixin, WebSocketHandler, JupyterHandler):
         await super().get(*args, **kwargs)
 
     def on_message(self, message: str | bytes) -> None:
-        self.tabs.unsaved[self] = [str(name) for name in json.loads(message)]
+        report = json.loads(message)
+        self.tabs.unsaved[self] = [str(name) for name in report]
+        self.drafts = report if isinstance(report, dict) else {}
         self.tabs.asked.discard(self)
 
     def on_close(self) -> None:
-        self.tabs.unsaved.pop(self, None)
         self.tabs.asked.discard(self)
+        if self.drafts:
+            self.saving = asyncio.create_task(self._save_drafts())
+        else:
+            self.tabs.unsaved.pop(self, None)
+
+    async def _save_drafts(self) -> None:
+        """Meanwhile the files count as unsaved, so that the server does not stop."""
+        files = self.contents_manager
+        for path, draft in self.drafts.items():
+            try:
+                if isinstance(files, KeepingFiles):  # the user's settings may name another class
+                    await files.save_draft(draft, path)
+            except (web.HTTPError, OSError) as error:
+                self.log.error("PGHC: a closed tab's last changes to %r are not saved: %s", path, error)  # noqa: TRY400 (it names the cause)
+        self.tabs.unsaved.pop(self, None)
 
 
 class SavingShutdown(ShutdownHandler):

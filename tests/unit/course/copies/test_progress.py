@@ -9,6 +9,7 @@ import pytest
 from pghc.cli.lessons import lessons as lessons_command
 from pghc.course.checking.checker import Result
 from pghc.course.copies import student_copy
+from pghc.course.copies.kept_versions import keep
 from pghc.course.copies.lesson_files import originals
 from pghc.course.copies.progress import WAS_GREEN, progress_lines
 from pghc.course.jupyter.reopening import LessonFiles
@@ -213,3 +214,13 @@ def test_pghc_lessons_prints_the_same_for_each_lesson(copy, capsys):
     assert "Continue with 02 · The hash chain (1-core/02-chain.ipynb)." in said
     assert "not marks" in said
     assert "New here?" not in said
+
+
+def test_the_start_page_and_the_terminal_name_a_kept_version_which_is_not_counted(copy):
+    lesson = work(copy, "01", GREEN)
+    solved = lesson.read_bytes()
+    work(copy, "01", RED)
+    kept = keep(copy, lesson.name, "overwritten", solved)
+    for text in (opened(copy), "\n".join(progress_lines(copy))):
+        assert f"kept/{kept.name}" in text
+        assert "0 of 1" in text

@@ -7,6 +7,7 @@
   const CONTEXT = 45;
   /** The browser's own rule: while a cell grows, the top of the window stays, or the editor in which somebody types. */
   const NATURAL_ANCHOR = ".jp-Notebook .jp-WindowedPanel-outer .jp-Cell { overflow-anchor: auto; }";
+  const INSERT_CELL = ["notebook:insert-cell-above", "notebook:insert-cell-below"];
   /** A save without a reply holds up the later ones for this long. */
   const SAVE_TIMEOUT_MS = 30_000;
   const RECONNECT_MS = 3000;
@@ -97,6 +98,34 @@
     });
   }
 
+  /** The same holds for a cell that a click has added. The shortcuts A and B keep their meaning. */
+  function editNewCell(app) {
+    app.commands.commandExecuted.connect((_, { id }) => {
+      if (INSERT_CELL.includes(id) && !(window.event instanceof KeyboardEvent)) edit();
+    });
+    addEventListener("click", ({ target }) => target.matches?.(".jp-Notebook-footer") && edit());
+    function edit() {
+      const notebook = app.shell.currentWidget?.content;
+      if (notebook?.activeCell) notebook.mode = "edit";
+    }
+  }
+
+  /** A dialog that opens by itself takes the focus amid typing, and the next Space or Enter would press its button. */
+  function ignoreTypingInDialogs() {
+    const unasked = new WeakSet();
+    lab.apputils.Dialog.tracker.widgetAdded.connect((_, dialog) => {
+      if (!(window.event instanceof UIEvent)) unasked.add(dialog.node); // no click or key is being handled
+    });
+    const ignore = (event) => {
+      const { key, target, ctrlKey, shiftKey } = event;
+      if (!unasked.has(target.closest?.(".jp-Dialog")) || target.type === "text") return;
+      if (![" ", "Enter"].includes(key) || (ctrlKey && shiftKey)) return; // so it can be answered without a mouse
+      event.preventDefault();
+      event.stopPropagation();
+    };
+    for (const type of ["keydown", "keyup"]) addEventListener(type, ignore, { capture: true });
+  }
+
   // Running
 
   /** By a notebook's session, the turn of the cell that was started last. */
@@ -179,6 +208,9 @@
   const files = new Map();
   /** Tells the server which files are unsaved. */
   let reportUnsaved = () => {};
+  /** Whether the browser's tab was about to close, and has had unsaved files since. */
+  let isLeaving = false;
+  let isConnected = false;
   /** The ids of the server's warnings that the student sees. */
   const warnings = [];
 
@@ -220,18 +252,19 @@
    */
   function saveOneAtATime(file) {
     const save = file.save.bind(file);
-    let running = null;
+    const state = files.get(file);
     file.save = async () => {
-      const hasWaited = running !== null;
-      while (running) await running; // if that save fails or is cancelled, so is this one, without a second dialog
+      const hasWaited = state.running !== null;
+      // If that save fails or is cancelled, so is this one, without a second dialog
+      while (state.running) await state.running;
       if (hasWaited && (file.isDisposed || !file.model.dirty)) return;
 
       const saving = save();
       const timeOut = new Promise((resolve) => setTimeout(resolve, SAVE_TIMEOUT_MS));
-      running = Promise.race([saving, timeOut]).finally(() => {
-        running = null;
+      state.running = Promise.race([saving, timeOut]).finally(() => {
+        state.running = null;
       });
-      await Promise.all([saving, running]);
+      await Promise.all([saving, state.running]);
     };
   }
 
@@ -252,7 +285,7 @@
   function saveReliably(app) {
     const createNew = (tab, file) => {
       if (!files.has(file)) {
-        files.set(file, { savedText: null, isClosing: false });
+        files.set(file, { id: String(Math.random()), savedText: null, running: null, isClosing: false });
         file.disposed.connect(() => files.delete(file) && reportUnsaved());
         for (const signal of [file.model.contentChanged, file.model.stateChanged]) {
           signal.connect(() => file.model.dirty && reportUnsaved()); // only `saveLateChanges` knows when it is saved
@@ -269,7 +302,73 @@
       queueMicrotask(() => lab.messaging.MessageLoop.installMessageHook(tab, noteClosing));
     };
     for (const kind of ["Notebook", "Editor"]) app.docRegistry.addWidgetExtension(kind, { createNew });
-    addEventListener("beforeunload", saveAll); // JupyterLab lets the browser ask meanwhile
+    addEventListener("beforeunload", () => {
+      isLeaving = true;
+      reportUnsaved();
+      saveAll(); // JupyterLab lets the browser ask, and this ends only if the student stays
+    });
+  }
+
+  /** After a slow save, JupyterLab waits ten times as long for the next. That suits outputs, but not typed text. */
+  function saveTypingOnTime(_app, documents) {
+    let lastTime = Date.now();
+    setInterval(() => {
+      if (!documents.autosave || !isConnected || Date.now() < lastTime + 1000 * documents.autosaveInterval) return;
+      lastTime = Date.now();
+      for (const [file, { running }] of files) {
+        if (!running && file.contentsModel?.writable && isUnsaved(file)) file.save().catch(console.error);
+      }
+    }, 500); // the settings arrive later, and may change
+  }
+
+  /** For `pghc.course.jupyter.saving`, which keeps each version that this tab has not seen. */
+  const versionOf = (file) => ({ pghc_tab: files.get(file).id, pghc_based_on: file.contentsModel?.hash });
+
+  function nameVersionInSaves({ serviceManager: { contents } }) {
+    const save = contents.save.bind(contents);
+    contents.save = async (path, model) => {
+      const file = [...files.keys()].find((each) => each.path === path);
+      const reply = await save(path, { ...model, ...(file && versionOf(file)) });
+      const note = `The version that you have overwritten is kept in ${reply.pghc_kept}`;
+      if (reply.pghc_kept) lab.apputils.Notification.warning(note, { autoClose: false });
+      return reply;
+    };
+  }
+
+  /** What a save would write, without the outputs. */
+  function draftOf(file) {
+    if (!file.model.cells) return { type: "file", format: "text", content: file.model.toString(), ...versionOf(file) };
+    const content = file.model.toJSON();
+    content.cells = content.cells.map((cell) => (cell.outputs ? { ...cell, outputs: [] } : cell));
+    return { type: "notebook", format: "json", content, ...versionOf(file) };
+  }
+
+  /** If the student has typed into an outdated file, its next save asks "File Changed" instead. */
+  async function reloadIfOutdated(app, file) {
+    const state = files.get(file);
+    const isAtRest = () => isConnected && file.isReady && !file.isDisposed && !state.running && !isUnsaved(file);
+    if (!state || !isAtRest()) return;
+    const known = file.contentsModel.hash;
+    const { hash } = await app.serviceManager.contents.get(file.path, { content: false, hash: true });
+    if (hash === known || !isAtRest() || file.contentsModel.hash !== known || state.isReloading) return;
+
+    // The dialog also stops the keys, which would be lost in the old cells, and be shortcuts in the new ones
+    const { Dialog, showDialog } = lab.apputils;
+    const body = `${file.path} was changed in another tab or program. This tab now shows that version.`;
+    state.isReloading = true;
+    const dialog = showDialog({ title: "File Reloaded", body, buttons: [Dialog.okButton()] });
+    await Promise.allSettled([dialog, file.revert()]);
+    state.isReloading = false;
+  }
+
+  function reloadOnReturn(app) {
+    const check = () => {
+      for (const tab of app.shell.widgets("main")) {
+        if (tab.isVisible) reloadIfOutdated(app, tab.context).catch(console.error);
+      }
+    };
+    addEventListener("focus", check);
+    app.shell.currentChanged?.connect(check);
   }
 
   /** The other end of `pghc.course.jupyter.stopping`. Each message asks for a save, and its text is for the student. */
@@ -278,17 +377,24 @@
     const { Notification } = lab.apputils;
     let reported = null;
     reportUnsaved = () => {
-      const report = JSON.stringify([...files.keys()].filter(isUnsaved).map((file) => file.path));
+      const unsaved = [...files.keys()].filter(isUnsaved);
+      if (!unsaved.length) isLeaving = false;
+      const drafts = isLeaving && Object.fromEntries(unsaved.map((file) => [file.path, draftOf(file)]));
+      const report = JSON.stringify(drafts || unsaved.map((file) => file.path));
       if (socket.readyState !== WebSocket.OPEN || report === reported) return;
       reported = report;
       socket.send(report);
     };
     socket.onopen = () => {
+      isConnected = true;
       for (const warning of warnings.splice(0)) Notification.dismiss(warning); // they are of an earlier lab
       saveAll();
       reportUnsaved();
     };
-    socket.onclose = () => setTimeout(saveWhenLabStops, RECONNECT_MS, app);
+    socket.onclose = () => {
+      isConnected = false;
+      setTimeout(saveWhenLabStops, RECONNECT_MS, app);
+    };
     socket.onmessage = ({ data }) => {
       if (data) warnings.push(Notification.warning(data, { autoClose: false }));
       for (const state of files.values()) state.isClosing = true;
@@ -302,7 +408,12 @@
 
   let sharedModules = null;
   async function plugins() {
-    for (const name of ["@jupyterlab/apputils", "@jupyterlab/notebook", "@lumino/messaging"]) {
+    for (const name of [
+      "@jupyterlab/apputils",
+      "@jupyterlab/docmanager",
+      "@jupyterlab/notebook",
+      "@lumino/messaging",
+    ]) {
       const [version] = Object.values(sharedModules[name]);
       lab[name.split("/")[1]] = (await version.get())();
     }
@@ -310,8 +421,13 @@
       { id: "pghc:results", activate: keepResultsInView },
       { id: "pghc:progress", activate: refreshStartPage },
       { id: "pghc:editing", activate: editOnDoubleClick },
+      { id: "pghc:inserting", activate: editNewCell },
+      { id: "pghc:dialogs", activate: ignoreTypingInDialogs },
       { id: "pghc:running", provides: lab.notebook.INotebookCellExecutor, activate: () => ({ runCell }) },
       { id: "pghc:saving", activate: saveReliably },
+      { id: "pghc:autosave", requires: [lab.docmanager.IDocumentManager], activate: saveTypingOnTime },
+      { id: "pghc:versions", activate: nameVersionInSaves },
+      { id: "pghc:reloading", activate: reloadOnReturn },
       { id: "pghc:stopping", activate: saveWhenLabStops },
     ].map((plugin) => ({ ...plugin, autoStart: true }));
   }
