@@ -292,7 +292,7 @@ def work_in_a_new_tab(chromium, lab: str, file: Path) -> str:
 
 def test_typing_on_in_an_old_tab_overwrites_nothing_and_a_click_on_overwrite_keeps_a_copy(chromium, lab, editor, file):
     newer = work_in_a_new_tab(chromium, lab, file)
-    editor.keyboard.type(" No, because")
+    editor.keyboard.insert_text(" No, because")
     dialog = editor.locator(".jp-Dialog", has_text="File Changed")
     expect(dialog.get_by_role("button", name="Overwrite")).to_be_focused(timeout=WAIT_MS)
     opened = dialog.element_handle()

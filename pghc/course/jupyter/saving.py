@@ -36,12 +36,12 @@ class KeepingFiles(AsyncLargeFileManager):
     async def save(self, model: dict[str, Any], path: str = "") -> Any:
         """Write a file for Jupyter. The reply has the new hash, and `KEPT` if the tab was outdated."""
         if model.get("type") == "directory" or model.get("format") == "base64":  # an upload is not from an editor
-            return await super().save(model, path)
+            return await AsyncLargeFileManager.save(self, model, path)
         path = path.strip("/")
         async with self._one_at_a_time:
             kept = await self._keep_saved_version(path) if await self._is_outdated(model, path) else None
-            reply = await super().save(model, path)
-            saved = await self.get(path, content=False, require_hash=True)
+            reply = await AsyncLargeFileManager.save(self, model, path)
+            saved = await AsyncLargeFileManager.get(self, path, content=False, require_hash=True)
             self._last_saves[path] = (model.get(TAB), saved["hash"])
         return reply | saved | {KEPT: kept}
 
@@ -55,8 +55,9 @@ class KeepingFiles(AsyncLargeFileManager):
         async with self._one_at_a_time:
             if await self.file_exists(path) and not await self._is_outdated(draft, path):
                 if is_notebook:
-                    _add_outputs(draft["content"], (await super().get(path, type="notebook"))["content"])
-                await super().save(draft, path)
+                    saved = await AsyncLargeFileManager.get(self, path, type="notebook")
+                    _add_outputs(draft["content"], saved["content"])
+                await AsyncLargeFileManager.save(self, draft, path)
             else:
                 text = nbformat.writes(nbformat.from_dict(draft["content"])) if is_notebook else draft["content"]
                 await asyncio.to_thread(keep, Path(self.root_dir, self.lessons), path, "unsaved", text.encode())
@@ -65,7 +66,7 @@ class KeepingFiles(AsyncLargeFileManager):
         """Whether the file has a version that the sender of ``model`` has neither read nor written."""
         if not await self.file_exists(path):
             return False
-        now = (await self.get(path, content=False, require_hash=True))["hash"]
+        now = (await AsyncLargeFileManager.get(self, path, content=False, require_hash=True))["hash"]
         return now != model.get(BASED_ON) and (model.get(TAB), now) != self._last_saves.get(path)
 
     async def _keep_saved_version(self, path: str) -> str:

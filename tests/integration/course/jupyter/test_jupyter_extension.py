@@ -119,6 +119,17 @@ def test_a_hubs_cluster_has_a_token_outlives_each_kernel_and_ends_with_the_kille
     until("the cluster has ended with the server", lambda: not cluster._files.in_use())
 
 
+@pytest.mark.exhaustive("it starts Jupyter once more")
+def test_the_start_page_also_lists_an_overwritten_assignment_outside_the_lessons(tmp_path, cluster):
+    (tmp_path / "raft.py").write_text("newer")
+    with jupyter(tmp_path, cluster.directory, TURNED_ON) as server:
+        older = {"type": "file", "format": "text", "content": "older"}
+        assert server.client.put("/api/contents/raft.py", json=older).is_success
+        [copy] = tmp_path.glob("pghc-lessons/kept/*")
+        assert copy.read_text() == "newer"
+        assert f"(kept/{copy.name})" in server.client.get("/api/contents/pghc-lessons/README.md").text
+
+
 def test_a_widget_is_loaded_while_its_kernel_has_it_and_the_users_settings_stay(tmp_path, cluster):
     configuration = f'{TURNED_ON}\nc.PGHC.lessons = "~/mine"\nc.LabApp.default_url = c.ServerApp.default_url = "/lab/x"'
     with jupyter(tmp_path, cluster.directory, configuration) as server:

@@ -346,7 +346,7 @@
   /** If the student has typed into an outdated file, its next save asks "File Changed" instead. */
   async function reloadIfOutdated(app, file) {
     const state = files.get(file);
-    const isAtRest = () => isConnected && file.isReady && !file.isDisposed && !state.running && !isUnsaved(file);
+    const isAtRest = () => file.isReady && !file.isDisposed && !state.running && !isUnsaved(file);
     if (!state || !isAtRest()) return;
     const known = file.contentsModel.hash;
     const { hash } = await app.serviceManager.contents.get(file.path, { content: false, hash: true });
