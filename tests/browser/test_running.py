@@ -155,6 +155,13 @@ def test_the_start_page_is_current_and_a_check_counts_until_it_has_judged_anew(p
     expect(run(page, "Pretty(verdict)")).to_contain_text("GREEN")
     expect_count("1 of 1")
 
+    editor = cell_with(page, "Pretty(verdict)").locator(".cm-content")
+    check = editor.inner_text()
+    editor.fill("raise KeyboardInterrupt  # in Pretty(verdict)")
+    expect(run(page, "Pretty(verdict)")).to_contain_text("Last time, it passed.")
+    expect_count("1 of 1")
+    editor.fill(check)
+
     restart_kernel(page)
     result = run(page, "Pretty(verdict)")
     expect(result).to_contain_text(ADVICE)

@@ -174,7 +174,8 @@
       const remedy = "Click this cell, choose Run > Run All Above Selected Cell, and then run it again.";
       addNote(cell, `This cell needs cells above it, which have not run since the kernel started.\n${remedy}`);
     }
-    if (wasGreen && (isEarly || isCutShort)) {
+    const isInterrupted = cell.outputs.toJSON().some(({ ename }) => ename === "KeyboardInterrupt");
+    if (wasGreen && (isEarly || isCutShort || isInterrupted)) {
       addNote(cell, "Your answer was not judged. Last time, it passed.", { [WAS_GREEN]: true });
     }
   }
