@@ -326,3 +326,18 @@ def test_an_old_tab_reloads_when_the_student_returns_to_it_and_says_so(editor, f
     editor.keyboard.insert_text(" and more")
     wait_until_saved(editor, file, "newer work and more")
     assert not kept(file)
+
+
+def test_a_renamed_file_is_not_taken_for_one_that_has_changed_elsewhere(editor, file):
+    renamed = file.with_stem("renamed")
+    wait_until_saved(editor, file, "opened")
+    editor.locator("#jp-main-dock-panel .lm-TabBar-tab.lm-mod-current").click(button="right")
+    editor.get_by_role("menuitem", name="Rename").click()
+    editor.locator(".jp-Dialog input").fill(renamed.name)
+    editor.keyboard.press("Enter")
+    editor.locator("#jp-main-dock-panel .lm-TabBar-tab", has_text=renamed.name).wait_for()
+    editor.locator(".cm-content", has_text="# start").click()
+    editor.keyboard.press("End")
+    editor.keyboard.insert_text(" and renamed")
+    wait_until_saved(editor, renamed, "and renamed")
+    assert not kept(renamed)

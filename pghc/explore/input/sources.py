@@ -22,6 +22,7 @@ from pghc.explore.input.config import ExploreSettings
 from pghc.explore.model.transaction import Transaction
 from pghc.host.sql import rules, scripts
 from pghc.host.sql.decoding import text_of
+from pghc.host.sql.migrations.folders import is_numbered
 from pghc.host.sql.migrations.tools import Migration
 from pghc.host.sql.scripts import find_runs
 from pghc.host.sql.statements import Comment, Statement, parts, place, split
@@ -116,13 +117,15 @@ class _SourceSorter:
     def _check_unnamed(self, schemas: list[scripts.Script], run: list[Migration], *, has_names: bool) -> None:
         """Refuse a change of rows that is probably a transaction without its name.
 
-        A tool's migrations may change rows. So may the first file, and a first folder that has no transaction.
+        The first file may change rows, and so may a tool's migrations, and numbered files in a folder without names.
         """
         statements = [statement for script in schemas for statement in script.statements]
-        is_first, self._has_sql = not self._has_sql, self._has_sql or bool(statements)
-        if is_first and not (has_names and len(run) > 1):
+        is_first = not self._has_sql
+        self._has_sql = self._has_sql or has_names or bool(statements)
+        if is_first and len(run) <= 1:
             return
-        may_change = {str(each.path) for each in run if each.tool or (is_first and each is run[0])}
+        exempt = [each for each in run if each.tool or (is_numbered(each.path) and not (has_names or each.is_named))]
+        may_change = {str(each.path) for each in ([run[0], *exempt] if is_first else exempt)}
         for statement in statements:
             if statement.file not in may_change and rules.matches(_CHANGES_ROWS, statement):
                 what = f"{place(statement.file, statement.line)} changes rows, but is in no transaction with a name"

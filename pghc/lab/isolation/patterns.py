@@ -12,7 +12,7 @@ from pghc.lab.isolation.facts import INITIAL, Facts
 
 
 def lost_update(facts: Facts) -> Anomaly | None:
-    """A value that was read and replaced more often than it came about. It breaks snapshot isolation."""
+    """A value that was read and replaced more often than it was written. It breaks snapshot isolation."""
     replacers: dict[Pair, list[int]] = defaultdict(list)
     for n in sorted(facts.sure):
         for pair in facts.told_reads[n]:

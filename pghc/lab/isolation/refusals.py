@@ -126,7 +126,7 @@ def _check_keys(transactions: Sequence[Transaction], initial: Values) -> None:
 
 
 class _Writes:
-    """Who has written each value, also in a transaction that failed. A read of any other value is a mistake."""
+    """The writers of each value, including transactions that failed. A read of any other value is a mistake."""
 
     def __init__(self, transactions: Sequence[Transaction], initial: Values) -> None:
         self._transactions, self._initial = transactions, initial
@@ -207,12 +207,12 @@ class _Writes:
 
 def _own_write_ignored(transaction: Transaction, read: Step) -> BadInput:
     what = f"{transaction.process} {read}, although the same transaction had changed that key before"
-    remedy = "Tell the steps in the order in which they happened. If you have, this is no transaction at any level."
+    remedy = "Tell the steps in the order in which they happened. If you have, the history breaks every level."
     return BadInput(what, remedy)
 
 
 def unwritten(transaction: Transaction, key: Hashable, value: Hashable, example: Hashable = None) -> BadInput:
     what = f"{transaction.process} read {value!r:.100} from {shown_key(key)}, but no transaction has written that"
     if None not in (value, example) and type(value) is not type(example):
-        return BadInput(what, f"Other values of that key look like {example!r:.100}. Give all the same type.")
+        return BadInput(what, f"Other values of that key look like {example!r:.100}. Use one type for a key.")
     return BadInput(what, "Tell every write, and give each key's first value in `initial`.")

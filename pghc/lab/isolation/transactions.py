@@ -35,7 +35,7 @@ class Step(NamedTuple):
 
 
 class Transaction(NamedTuple):
-    """What one process did in one transaction. ``invoked`` and ``answered`` are nanoseconds of one clock.
+    """The record of one transaction of a process. ``invoked`` and ``answered`` are nanoseconds of one clock.
 
     ``steps``: triples of "read", "write" or "append", a key and a value, in the order in which they happened.
     ``outcome``: "committed", "failed" or "unknown". For the last, ``answered`` is None. ``error``: why it is not known

@@ -8,6 +8,8 @@ import logging
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
+from traceback import FrameSummary, extract_tb
 from types import TracebackType
 from typing import Any
 
@@ -16,7 +18,7 @@ from kazoo.exceptions import ConnectionClosedError
 
 from pghc.app.direct_connections import open_postgres
 from pghc.core import NotCommitted, SetupError
-from pghc.errors import NotRunning, PghcError, Unavailable, users_frames
+from pghc.errors import OUR_FOLDERS, NotRunning, PghcError, Unavailable, users_frames
 from pghc.topology import View
 
 WHERE_A_DATABASE_EXISTS = (
@@ -61,6 +63,8 @@ def _show(shell: Any, kind: type[BaseException], error: BaseException, trace: Tr
 
 def _line_for(error: BaseException) -> str | None:
     """The short message for an error, or None if the error needs its traceback."""
+    if isinstance(error, KeyboardInterrupt) and any(map(_is_import, extract_tb(error.__traceback__))):
+        return "the cell was stopped during an import, which may leave that package broken. Restart the kernel."
     if isinstance(error, KeyboardInterrupt):
         where = "".join(f" at `{frame.line}`" for frame in users_frames(error)[-1:] if frame.line)
         return f"the cell was stopped{where}. In a lesson: run the first cell again, which repairs the cluster."
@@ -76,6 +80,11 @@ def _line_for(error: BaseException) -> str | None:
         what = "the server has ended this connection, as it does when it stops or when the database is dropped."
         return f"{what} {WHERE_A_DATABASE_EXISTS}"
     return None
+
+
+def _is_import(frame: FrameSummary) -> bool:
+    """Whether the frame runs the top level of an installed module."""
+    return frame.name == "<module>" and any(map(Path(frame.filename).is_relative_to, OUR_FOLDERS))
 
 
 # Full servers

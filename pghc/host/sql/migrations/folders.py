@@ -13,6 +13,7 @@ from pghc.host.sql.decoding import text_of
 from pghc.host.sql.errors import advising_the_tool
 from pghc.host.sql.migrations import flyway, liquibase, marks, plans
 from pghc.host.sql.migrations.tools import Migration, Tool
+from pghc.host.wording import listed
 
 #: As Diesel, golang-migrate and sqlx name it, then yoyo, Postgrator and Flyway.
 _UNDO = re.compile(r"(?i:(.*\.)?down\.sql)|.*\.rollback\.sql|[0-9]+\.undo\..*|U[0-9].*__.*")
@@ -69,7 +70,8 @@ def files_to_run(path: Path, is_wanted: Callable[[Path], bool] | None = None) ->
         raise BadInput(what, "Name a file, or a folder of migrations.")
     tools = {file: _tool_of(file) for file in migrations}
     if _is_spread(scripts) and (stray := _unexplained(tools)):
-        raise _not_certain(path, stray, "no one migration tool explains", _narrower(path, tools))
+        remedy = "Name only the folder of the migrations, and then each further file that is to run."
+        raise _not_certain(path, scripts, f"no one migration tool explains {stray}", remedy)
     if any(tools.values()):
         return _order_migrations(_without_strays(path, tools, is_wanted))
     numbered = {file for file in migrations if _NUMBER.match(file.name)}
@@ -107,15 +109,17 @@ def _index(folder: Path, files: list[Path]) -> Path | None:
 
 def _listed_migrations(folder: Path, index: Path, scripts: list[Path]) -> list[Migration]:
     """The migrations that a plan or a changelog lists. Warns of a script beside it that it leaves out."""
-    listed = files_to_run(index)
-    known = {migration.path.resolve() for migration in listed}
+    migrations = files_to_run(index)
+    known = {migration.path.resolve() for migration in migrations}
     not_deployed = {index.parent / "revert", index.parent / "verify"}  # Sqitch's undo and its tests
     for script in scripts:
         if script.resolve() not in known and not_deployed.isdisjoint(script.parents):
             if _is_spread(scripts):
-                raise _not_certain(folder, script, f"{index.name} does not list", index)
+                raise _not_certain(
+                    folder, scripts, f"{script} is no migration of {index.name}", f"Name {index} itself."
+                )
             warnings.warn(f"{script} is left out, because {index.name} does not list it.", stacklevel=2)
-    return listed
+    return migrations
 
 
 def _is_spread(scripts: list[Path]) -> bool:
@@ -126,24 +130,27 @@ def _unexplained(tools: Tools) -> Path | None:
     """A file that shows that these are not the migrations of one tool that uses subfolders, or None."""
     if Tool.FLYWAY in tools.values():
         return next((file for file in tools if not flyway.has_flyway_name(file)), None)
-    first = next((file for file in tools if tools[file]), next(iter(tools)))
-    tool = tools[first]
-    if tool not in (Tool.DIESEL, Tool.PRISMA):
-        return next((file for file in tools if file.parent != first.parent), first)
-    return next((file for file in tools if tools[file] is not tool or file.parent.parent != first.parent.parent), None)
+    first = next((file for file in tools if _has_own_folder(file)), None)
+    if first is None:
+        return next(iter(tools))
+    siblings = {file for file in tools if (file.name, file.parent.parent) == (first.name, first.parent.parent)}
+    return next((file for file in tools if file not in siblings or not _has_own_folder(file)), None)
 
 
-def _narrower(folder: Path, tools: Tools) -> Path | None:
-    """The first subfolder with migrations, as an example of what to name."""
-    files = sorted(tools, key=lambda file: (tools[file] is None, not _NUMBER.match(file.name)))
-    homes = (file.parent.parent if tools[file] in (Tool.DIESEL, Tool.PRISMA) else file.parent for file in files)
-    return next((home for home in homes if folder in home.parents), None)
+def is_numbered(file: Path) -> bool:
+    """Whether the file, or the folder that it has to itself, begins with a version."""
+    return bool(_NUMBER.match(file.name)) or _has_own_folder(file)
 
 
-def _not_certain(folder: Path, script: Path, cause: str, example: Path | None) -> BadInput:
-    what = f"{folder} was not loaded, because it has SQL in several folders, and {cause} {script}"
-    such_as = f", such as {example}" if example else ""
-    return BadInput(what, f"Name only what is to run, in its order{such_as}.")
+def _has_own_folder(file: Path) -> bool:
+    """Whether it is named like a migration of Diesel or Prisma."""
+    return file.name in ("up.sql", "migration.sql") and bool(_NUMBER.match(file.parent.name))
+
+
+def _not_certain(folder: Path, scripts: list[Path], cause: str, remedy: str) -> BadInput:
+    places = list(dict.fromkeys(str(script.parent) for script in scripts))
+    named = listed(places if len(places) <= 3 else [*places[:2], f"{len(places) - 2} more folders"])
+    return BadInput(f"{folder} was not loaded, because it has SQL in {named}, and {cause}", remedy)
 
 
 def _check_other_files(files: list[Path]) -> None:

@@ -119,10 +119,19 @@ def test_a_text_that_asks_for_no_transaction_gets_none():
         (["1_a_up.sql", "2_cool_down.sql", "3_b.sql"], ["1_a_down.sql", "3_b-down.sql", "3_b.rollback.sql", "a.go"]),
         (["only/1_a_up.sql", "only/2_b.sql"], ["only/2_b.DOWN.sql", "notes/a.md"]),
         (["20190101120000_a/up.sql", "2024-01-01-120000_b/up.sql"], ["2024-01-01-120000_b/down.sql"]),
+        (["2_a/up.sql", "10_b/up.sql"], ["10_b/down.sql"]),
         (["0_init/migration.sql", "20240101120000_a/migration.sql", "20240102_b/migration.sql"], ["lock.toml"]),
         (["z/V1__a.sql", "V1_1__a.sql", "a/V1.10__a.sql", "V2.sql", "R__a_b.sql", "R__aB.sql"], ["U1__a.sql"]),
     ],
-    ids=["golang-migrate and sqlx", "by hand", "one subfolder", "Diesel", "Prisma", "Flyway"],
+    ids=[
+        "golang-migrate and sqlx",
+        "by hand",
+        "one subfolder",
+        "Diesel",
+        "Diesel with short versions",
+        "Prisma",
+        "Flyway",
+    ],
 )
 def test_a_folder_runs_in_its_tools_order_without_the_undo_files(tmp_path, applied, left_out):
     assert names(saved(tmp_path, applied + left_out)) == applied
@@ -560,25 +569,26 @@ def test_each_part_of_a_migration_knows_its_line():
 
 
 @pytest.mark.parametrize(
-    ("files", "stray", "narrower"),
+    "files",
     [
-        (["migrations/001_init.sql", "scripts/before_import.sql"], "scripts/before_import.sql", "migrations"),
-        (["m/1_a.up.sql", "m/sqlite/1_a.up.sql"], "m/sqlite/1_a.up.sql", "m"),
-        (["up/1_a.sql", "undo/1_a.sql"], "up/1_a.sql", "undo"),
-        (["m/20240101_a/migration.sql", "m/20240102_b/migration.sql", "seed.sql"], "seed.sql", "m"),
-        (["m/2024-01-01_a/up.sql", "old/2023-01-01_a/up.sql"], "old/2023-01-01_a/up.sql", "m"),
-        (["sql/V1__a.sql", "tools/fix.sql"], "tools/fix.sql", "sql"),
-        (["jobs/1_a.up.sql", "sql/V1__a.sql"], "jobs/1_a.up.sql", "jobs"),
+        ["migrations/001_init.sql", "scripts/before_import.sql"],
+        ["m/1_a.up.sql", "m/sqlite/1_a.up.sql"],
+        ["up/1_a.sql", "undo/1_a.sql"],
+        ["m/20240101_a/migration.sql", "m/20240102_b/migration.sql", "seed.sql"],
+        ["mysql/migration.sql", "postgres/migration.sql"],
+        ["m/2024-01-01_a/up.sql", "old/2023-01-01_a/up.sql"],
+        ["sql/V1__a.sql", "tools/fix.sql"],
+        ["jobs/1_a.up.sql", "sql/V1__a.sql"],
     ],
 )
-def test_sql_in_several_folders_is_refused_unless_one_tool_explains_all_of_it(tmp_path, files, stray, narrower):
-    with pytest.raises(BadInput, match=f"explains {tmp_path / stray}.*such as {tmp_path / narrower}\\..*migrate = "):
+def test_sql_in_several_folders_is_refused_unless_one_tool_explains_all_of_it(tmp_path, files):
+    with pytest.raises(BadInput, match=r"no one migration tool explains .*Name only the folder.*migrate = "):
         scripts.read(saved(tmp_path, files))
 
 
 def test_a_changelog_that_leaves_out_a_script_of_another_folder_must_be_named_itself(tmp_path):
     saved(saved(tmp_path, ["z.sql", "more/1.sql", "scripts/fix.sql"]), {"master.json": CHANGELOGS["master.json"]})
-    with pytest.raises(BadInput, match=r"does not list .*fix\.sql.*such as .*master\.json"):
+    with pytest.raises(BadInput, match=r"fix\.sql is no migration of master\.json\. Name .*master\.json itself"):
         scripts.read(tmp_path)
     assert names(tmp_path / "master.json") == ["z.sql", "more/1.sql"]
 
@@ -595,6 +605,8 @@ SHOP = {
     "plain/1_a.sql": "create table item (stock int)",
     "plain/2_b.sql": "delete from item",
     "tool/1_a.up.sql": "delete from item",
+    "loose/schema.sql": "create table item (stock int)",
+    "loose/withdraw.sql": "update item set stock = 0",
     "a.toml": "repeats = 0",
 }
 
@@ -604,7 +616,10 @@ SHOP = {
     [
         (["all/1_schema.sql", "all/2_review.sql", "all/3_sell.sql"], "sell.sql, line 2"),
         (["all"], "sell.sql, line 2"),
-        (["all/1_schema.sql", "plain", "all/2_review.sql"], "2_b.sql, line 1"),
+        (["all/1_schema.sql", "plain/2_b.sql", "all/2_review.sql"], "2_b.sql, line 1"),
+        (["loose", "all/2_review.sql"], "withdraw.sql, line 1"),
+        (["all/2_review.sql", "all/3_sell.sql"], "sell.sql, line 2"),
+        (["loose/schema.sql", "plain", "all/2_review.sql"], ""),
         (["a.toml", "all/1_schema.sql", "all/2_review.sql"], ""),
         (["plain", "all/2_review.sql"], ""),
         (["all/1_schema.sql", "tool", "all/2_review.sql"], ""),

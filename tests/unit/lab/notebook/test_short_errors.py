@@ -50,3 +50,13 @@ def test_an_interrupt_shows_one_line_with_the_readers_place_and_the_next_step():
     show(shell, KeyboardInterrupt, interrupt.value, None)
     [line] = shell._showtraceback.call_args.args[-1]
     assert line.startswith("KeyboardInterrupt: the cell was stopped at `raise KeyboardInterrupt`. In a lesson: run the")
+
+
+def test_an_interrupt_that_has_ended_an_import_advises_a_restart():
+    shell = Mock()
+    shorten_errors(shell)
+    caught, show = shell.set_custom_exc.call_args.args
+    with pytest.raises(caught) as interrupt:
+        exec(compile("raise KeyboardInterrupt", zmq.__file__, "exec"))  # noqa: S102 (a package's top level)
+    show(shell, KeyboardInterrupt, interrupt.value, None)
+    assert shell._showtraceback.call_args.args[-1][0].endswith("Restart the kernel.")

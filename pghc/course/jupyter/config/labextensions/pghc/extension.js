@@ -286,7 +286,11 @@
   function saveReliably(app) {
     const createNew = (tab, file) => {
       if (!files.has(file)) {
-        files.set(file, { id: String(Math.random()), savedText: null, running: null, isClosing: false });
+        const state = { id: String(Math.random()), savedText: null, running: null, isClosing: false };
+        files.set(file, state);
+        file.fileChanged.connect((_, { hash }) => {
+          state.hash = hash ?? state.hash;
+        });
         file.disposed.connect(() => files.delete(file) && reportUnsaved());
         for (const signal of [file.model.contentChanged, file.model.stateChanged]) {
           signal.connect(() => file.model.dirty && reportUnsaved()); // only `saveLateChanges` knows when it is saved
@@ -322,8 +326,11 @@
     }, 500); // the settings arrive later, and may change
   }
 
+  /** The version that this tab has read or written last. After a renaming, JupyterLab has forgotten it. */
+  const knownHash = (file) => file.contentsModel?.hash ?? files.get(file).hash;
+
   /** For `pghc.course.jupyter.saving`, which keeps each version that this tab has not seen. */
-  const versionOf = (file) => ({ pghc_tab: files.get(file).id, pghc_based_on: file.contentsModel?.hash });
+  const versionOf = (file) => ({ pghc_tab: files.get(file).id, pghc_based_on: knownHash(file) });
 
   function nameVersionInSaves({ serviceManager: { contents } }) {
     const save = contents.save.bind(contents);
@@ -349,9 +356,9 @@
     const state = files.get(file);
     const isAtRest = () => file.isReady && !file.isDisposed && !state.running && !isUnsaved(file);
     if (!state || !isAtRest()) return;
-    const known = file.contentsModel.hash;
+    const known = knownHash(file);
     const { hash } = await app.serviceManager.contents.get(file.path, { content: false, hash: true });
-    if (hash === known || !isAtRest() || file.contentsModel.hash !== known || state.isReloading) return;
+    if (hash === known || !isAtRest() || knownHash(file) !== known || state.isReloading) return;
 
     // The dialog also stops the keys, which would be lost in the old cells, and be shortcuts in the new ones
     const { Dialog, showDialog } = lab.apputils;
