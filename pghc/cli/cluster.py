@@ -20,8 +20,9 @@ from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.embedded.directory import ClusterDirectory
 from pghc.cluster.interface import Backend, Status, default_directory, replacing
 from pghc.cluster.kubernetes.kind import cluster_name
+from pghc.cluster.repair import repair
 from pghc.cluster.topology_files import load
-from pghc.errors import BadInput
+from pghc.errors import BadInput, PghcError
 from pghc.host.directories import cache, place
 from pghc.lab.runs.results import own_place
 
@@ -40,33 +41,38 @@ def up(
             "Default: the cluster's current setting (on for a new one)."
         ),
     ] = None,
+    afresh: Annotated[
+        bool, typer.Option("--afresh", help="First delete the data of all servers: the chain and all databases.")
+    ] = False,
     backend: Where = "embedded",
     directory: Directory = None,
     json: AsJson = False,
 ) -> None:
     """Start the cluster, or repair a running one.
 
-    On a running cluster, this restarts stopped servers and restores all links.
+    On a running cluster, this restarts stopped servers, replaces lost ones and restores all links.
     """
     cluster = open_backend(backend, directory, load(str(topology)) if topology else None)
     if isinstance(cluster, Embedded):
         cluster.durable = durable
     elif durable is False:
         raise BadInput(f"servers on the backend {cluster.name} always flush to disk", "Leave --no-durable out.")
-    start_cluster(cluster)
+    start_cluster(cluster, afresh=afresh)
     now = cluster.status_after_start() if isinstance(cluster, Embedded) else cluster.status()
     raise typer.Exit(2 if put_status(now, json) else 0)
 
 
-def start_cluster(backend: Backend) -> None:
+def start_cluster(backend: Backend, *, afresh: bool = False) -> None:
     """Start the cluster with a progress bar. If the start is interrupted, stop again what it has started."""
     before = backend.status()
     interrupts.leaves("the cluster runs as before" if before.running else "the cluster is stopped")
+    if afresh:
+        interrupts.leaves("the cluster's data may be deleted: `pghc up` completes the start")
     # Only an embedded cluster is known to be new. Of a kind cluster, up.sh itself removes what is unfinished
     new = backend.name == "embedded" and not before.running and not Path(before.directory).exists()
     try:
         with terminal.steps("starting the cluster") as progress:
-            backend.up(progress)
+            repair(backend, progress, afresh=afresh)
         for line in getattr(backend, "news", ()):  # about the chain of an older version's cluster
             terminal.note(line, style="")
     except BaseException:
@@ -75,6 +81,21 @@ def start_cluster(backend: Backend) -> None:
                 backend.down(purge=new)
         raise
     interrupts.leaves("the cluster runs as before" if before.running else "the cluster runs: `pghc down` stops it")
+
+
+def start_even_if_broken(backend: Backend) -> bool:
+    """Start the cluster for a page that offers the way back, and return whether it works.
+
+    If its servers run but cannot be repaired, the error is only printed.
+    """
+    try:
+        start_cluster(backend)
+    except PghcError as error:
+        if interrupts.code or not backend.status().running:
+            raise
+        terminal.put_error(error)
+        return False
+    return True
 
 
 def attach(backend: str, directory: Path | None) -> tuple[Backend, bool]:

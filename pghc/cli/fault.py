@@ -130,7 +130,7 @@ def lose(
 ) -> None:
     """Kill a server or a region and delete its data.
 
-    This does not heal by itself. `pghc promote` and `pghc rebuild` replace what was lost.
+    This does not heal by itself. `pghc up` replaces what was lost, or `pghc promote` and `pghc rebuild` do so in steps.
     """
     replacing(open_backend(backend, directory)).lose(name)
     terminal.say(advice.aimed(f"{name} is lost, with its data. `pghc status` shows what to do."))

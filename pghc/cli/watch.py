@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from pghc.cli import advice, interrupts, terminal
-from pghc.cli.cluster import attach, start_cluster
+from pghc.cli.cluster import attach, start_even_if_broken
 from pghc.cli.options import Directory, Where
 from pghc.host import web_browser
 
@@ -43,7 +43,7 @@ def watch(
         return
     cluster, ours = attach(backend, directory)
     try:
-        start_cluster(cluster)
+        start_even_if_broken(cluster)
         if ours:
             interrupts.leaves("the cluster is stopped")
         with closing(show.watch(cluster)) as shown:

@@ -24,7 +24,7 @@ class NodeStatus:
     """The state of one server. *Running* (there is a process) and *accessible* (it answers) are different questions.
 
     ``memory``: bytes, shared pages counted once (PSS). ``detail``: a few words, such as a ZooKeeper server's part.
-    ``lack``: why it cannot start by itself; then ``detail`` has the remedy, too. ``pod``, ``machine``: where it runs on
+    ``lack``: why it has no usable data; then ``detail`` has the remedy, too. ``pod``, ``machine``: where it runs on
     Kubernetes.
     """
 

@@ -44,6 +44,7 @@ from pghc.cluster.interface import Backend, CanReplace, Status, default_director
 from pghc.cluster.kubernetes import rollouts
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.status import look
+from pghc.cluster.repair import repair
 from pghc.core.chain import Row
 from pghc.errors import Indefinite, PghcError
 from pghc.host.sql.scripts import Source
@@ -86,12 +87,13 @@ class Lab:
         self._owner = owner
 
     @classmethod
-    def attach(cls, directory: str | Path | None = None, *, backend: str | None = None) -> Lab:
+    def attach(cls, directory: str | Path | None = None, *, backend: str | None = None, afresh: bool = False) -> Lab:
         """The cluster in ``directory`` (default: ``PGHC_DIR``, else this user's own), started if it does not run.
 
         A cluster that is started here runs until the last program that has attached to it ends. Under a Jupyter server
         with PGHC's extension, the default cluster runs until that server ends. One of ``pghc up`` is left running.
-        ``backend``: default ``PGHC_BACKEND``, else "embedded". Raises `ClusterError` with what to do.
+        ``backend``: default ``PGHC_BACKEND``, else "embedded". ``afresh``: first delete the data of all servers, which
+        is the way back if data is lost for good. Raises `ClusterError` with what to do.
         """
         shorten_errors(current_shell())
         name = backend or os.environ.get("PGHC_BACKEND") or "embedded"
@@ -99,11 +101,11 @@ class Lab:
         if isinstance(cluster, Embedded):
             jupyter = jupyter_owner.server() if cluster.directory == default_directory() else None
             cluster = Embedded(cluster.directory, owner=jupyter is None, ends_with=jupyter, shared=jupyter is None)
-        if not cluster.status().healthy:
+        if afresh or not cluster.status().healthy:
             announce_healing(cluster)
             with progress_line.line("starting the cluster") as tell:
                 with progress_line.with_clock(tell, "starting the cluster") as progress:
-                    cluster.up(progress)
+                    repair(cluster, progress, afresh=afresh)
                 tell(f"the cluster runs: {', '.join(cluster.topology.names)}")
             report_healed(cluster)
         if isinstance(cluster, Embedded):

@@ -21,6 +21,7 @@ from pghc.cluster.faults.ownership import announce_healing
 from pghc.cluster.interface import Backend, CanPartition, CanReplace
 from pghc.cluster.kubernetes import kind
 from pghc.cluster.kubernetes.kind import Kind
+from pghc.cluster.repair import repair
 from pghc.errors import ClusterError, PghcError
 from pghc.host.concurrency import in_parallel
 from pghc.lab import election
@@ -41,7 +42,7 @@ def reset(backend: Backend, databases: list[Database]) -> None:
         if isinstance(backend, Kind | Embedded):
             if _needs_up(backend):
                 with progress_line.with_clock(tell, "preparing the cluster") as progress:
-                    backend.up(progress)
+                    repair(backend, progress)
             drift_repair.switch_off_synchronous_replicas(_views(backend))
         with suppress(PghcError):  # a primary is away: `begin_empty_chain` replaces it, or says why it cannot
             lifecycle.roll_back_prepared(_views(backend))
@@ -110,14 +111,16 @@ def regions_to_restore(backend: Backend) -> Sequence[Region]:
             return False
 
     answers = in_parallel(is_whole, regions)
-    return [region for region, whole in zip(regions, answers, strict=True) if not whole]
+    broken = [region for region, whole in zip(regions, answers, strict=True) if not whole]
+    # A region without any database comes last, because it is copied from another region's primary
+    return sorted(broken, key=lambda region: all(name in lacking for name in region.databases))
 
 
 def _needs_up(backend: Kind | Embedded) -> bool:
     """Whether `up` has something to repair. This takes less time than `status`."""
     if isinstance(backend, Kind):
         return kind.needs_up(backend)
-    return SupervisorClient(backend.directory).needs_up()
+    return SupervisorClient(backend.directory).needs_up() or bool(backend.lacking())
 
 
 def _views(backend: Backend) -> list[View]:

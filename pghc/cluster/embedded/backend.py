@@ -95,8 +95,12 @@ class Embedded(Replacing):
 
     # Backend
 
-    def up(self, progress: Progress = quiet) -> None:
-        """Start the cluster, or what is missing of it, and heal its links. Raises `ClusterError`."""
+    def up(self, progress: Progress = quiet, *, afresh: bool = False) -> None:
+        """Start the cluster, or what is missing of it, and heal its links. Raises `ClusterError`.
+
+        ``afresh``: first delete the data of all servers. Without it, the servers also start if data is lost for good,
+        and the error says what is lost.
+        """
         supervisor = self._files.supervisor()
         if running := supervisor is not None:
             if self._wanted and self._wanted != self.topology:
@@ -107,8 +111,10 @@ class Embedded(Replacing):
                 what = f"the cluster in {self.directory} runs {'without' if self.durable else 'with'} durability"
                 raise ClusterError(what, "`pghc down` first: it is chosen when the servers start.")
         else:
-            supervisor = self._start_supervisor(progress)
+            supervisor = self._start_supervisor(progress, afresh=afresh)
         request = {"op": "up", "owner": self._owner} | ({} if running else {"repairs": True, "shared": self._shared})
+        if afresh:
+            request["afresh"] = True
         with self._supervisor.open_request(supervisor, request) as (answers, connection):
             try:
                 new = read_result(answers, progress).get("new", False)
@@ -121,6 +127,7 @@ class Embedded(Replacing):
                 OWNED[supervisor["key"]] = connection.dup()
             try:
                 if not new:
+                    self._refuse_if_lost_for_good()
                     self._repair_patiently(progress)
             finally:
                 if not running:
@@ -129,6 +136,13 @@ class Embedded(Replacing):
         if older := migration.waiting(self.directory):
             views = {name: self.view(name) for name in self.topology.names}
             self.news += migration.carry(older, views, find_tools(progress), progress)
+
+    def _refuse_if_lost_for_good(self) -> None:
+        if error := self._lost_for_good(self._supervisor.ask("nodes")):
+            raise error
+
+    def _lost_for_good(self, known: list[dict[str, Any]]) -> lost_data.LostForGood | None:
+        return lost_data.for_good(self.topology, [each["name"] for each in known if each["lack"]])
 
     def _repair_patiently(self, progress: Progress) -> None:
         """Repair, and again if a server's answer comes too late only because the machine is overloaded."""
@@ -231,7 +245,9 @@ class Embedded(Replacing):
             probed = pool.map(self._node_status, parts, known, (views[node.region] for node in parts), repeat(seconds))
             memory = processes.memory_of_trees(each["pid"] for each in known if each["pid"])
             statuses = [replace(status, memory=memory.get(status.pid or 0, 0)) for status in probed]
-        remedies = [each["remedy"] for each in known if each["lack"]]
+        remedy = "`pghc up` replaces what is lost." if any(each["lack"] for each in known) else Status.remedy
+        if error := self._lost_for_good(known):
+            remedy = f"No repair is possible: {error}"
         answering = {status.name for status in statuses if status.accessible}
         own = sum(processes.memory(supervisor[each]) for each in ("pid", "guard"))
         return Status(
@@ -244,7 +260,7 @@ class Embedded(Replacing):
             supervisor["up_seconds"],
             cluster.durable,
             forked=is_forked([view for view in views.values() if view.primary() in answering]),
-            remedy=lost_data.summary(remedies) if remedies else Status.remedy,
+            remedy=remedy,
         )
 
     def view(self, region: str) -> View:
@@ -282,6 +298,14 @@ class Embedded(Replacing):
         """Kill a server or a region's servers (kill -9), and delete their data."""
         for node in nodes_of(self.topology, name):
             self._supervisor.ask("lose", node=node)
+
+    def promote(self, region: str, to: str | None = None, progress: Progress = quiet) -> str:
+        self._refuse_if_lost_for_good()
+        return super().promote(region, to, progress)
+
+    def rebuild(self, name: str, progress: Progress = quiet) -> None:
+        self._refuse_if_lost_for_good()
+        super().rebuild(name, progress)
 
     def lacking(self) -> dict[str, str]:
         lacking: dict[str, str] = self._supervisor.ask("lacking")
@@ -328,7 +352,7 @@ class Embedded(Replacing):
     def _supervisor(self) -> SupervisorClient:
         return SupervisorClient(self.directory)
 
-    def _start_supervisor(self, progress: Progress) -> dict[str, Any]:
+    def _start_supervisor(self, progress: Progress, *, afresh: bool) -> dict[str, Any]:
         environments.prepare()
         resource_limits.check_limits()
         self._files.check_machine()
@@ -341,7 +365,7 @@ class Embedded(Replacing):
                     break
                 if supervisor := self._files.supervisor():
                     return supervisor
-        if not migration.has_begun(self._files):
+        if not afresh and not migration.has_begun(self._files):
             self._files.check_data()
         migration.set_aside(self._files, tools)
         cluster = self._cluster_to_start()

@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -35,6 +36,8 @@ API_MODULE = "pghc.app.api"
 
 #: How long a server or a short program may make no progress.
 PATIENCE_SECONDS = STALL_SECONDS
+
+_JAVA_FRAME = re.compile(r"\s+(at \S+\(.*\)|\.\.\. \d+ more)")
 
 
 def nodes_to_run(topology: Topology) -> list[Node]:
@@ -221,6 +224,12 @@ class LocalDeployment:
             return lost_data.FORMER
         return ""
 
+    def loss(self, node: Node) -> str:
+        """Why a server has no usable data; empty if it has. Unlike a database, ZooKeeper can start without."""
+        if node.role == "zookeeper" and not self.remembers(node):
+            return lost_data.GONE
+        return self.lack(node)
+
     async def copy(self, node: Node, source: str, *, primary: bool) -> None:
         """Replace the data of ``node`` by a base backup of region ``source``'s primary.
 
@@ -319,7 +328,9 @@ class LocalDeployment:
 
 
 def tail(log: str, lines: int = 12) -> str:
-    return "\n".join(f"    {line}" for line in log.splitlines()[-lines:])
+    """The last lines of a log, indented, without the frames of Java's stack traces."""
+    kept = [line for line in log.splitlines() if not _JAVA_FRAME.match(line)]
+    return "\n".join(f"    {line}" for line in kept[-lines:])
 
 
 # Ports

@@ -23,10 +23,7 @@ SILENCE_SECONDS = 10.0
 #: For one question to a server that starts. A busy machine takes many seconds for a login.
 _QUESTION_SECONDS = 20.0
 
-MOVE_AWAY = (
-    "If its data is damaged, move {} elsewhere: `pghc up` then starts the other servers, and `pghc status` names the "
-    "command that copies the data from them."
-)
+MOVE_AWAY = "If its data is damaged, move {} elsewhere: `pghc up` then copies the data from the other servers."
 
 
 class Readiness:
@@ -126,8 +123,10 @@ class Readiness:
         try:
             await self._patience.wait(until(is_ready), process, listens=lambda: not is_free(port))
         except Stalled as stalled:
+            # A ZooKeeper server that waits logs only its failed connections
+            log = "" if node.role == "zookeeper" else f"; the end of its log:\n{tail(process.written())}"
             raise ClusterError(
-                f"{node.name} {missing} {stalled}; the end of its log:\n{tail(process.written())}",
+                f"{node.name} {missing} {stalled}{log}",
                 "Is a link cut, or another server down? `pghc status` shows it.",
                 node=node.name,
             ) from None

@@ -74,13 +74,16 @@ class RunningCluster:
 
     # The cluster
 
-    async def up(self, say: Say, repairs: bool = False) -> dict[str, Any]:
+    async def up(self, say: Say, repairs: bool = False, afresh: bool = False) -> dict[str, Any]:
         """Start the cluster, or heal the running one.
 
         If the client ``repairs`` after a start, links have no delay until it has `repaired` or has ended.
+        ``afresh``: replace it by an empty cluster, which keeps the settings and the owners.
         """
         async with self._busy:
             begin = time.monotonic()
+            if afresh:
+                await self._discard(say)
             new = not self._cluster.complete
             if self._wan is None:
                 await self._cold_start(say)
@@ -92,6 +95,17 @@ class RunningCluster:
             else:
                 await self._heal(say)
             return {"up_seconds": self._up_seconds, "new": new}
+
+    async def _discard(self, say: Say) -> None:
+        """Stop all servers, and mark the cluster as new, so that the next start deletes their data."""
+        say("deleting the data of all servers")
+        self._cluster = replace(self._cluster, complete=False, primaries={})
+        self._files.save(self._cluster)
+        self._deployment.primaries = {region.name: region.primary for region in self._cluster.topology.regions}
+        self._up_seconds = None
+        self._on_change()
+        await together(processes.kill(process) for process in self._servers.values())
+        await self._stop_servers()
 
     async def repaired(self, _: Say) -> None:
         """Give the links their delays, if they still lack them since the start."""
@@ -230,9 +244,9 @@ class RunningCluster:
                 "pid": process.pid if process and process.running else None,
                 "state": self._state(node, process),
                 "exit_code": process.exit_code if process else None,
-                "lack": self._deployment.lack(node),
+                "lack": self._deployment.loss(node),
                 "primary": self._deployment.primaries[node.region],
-                "remedy": self._remedy(node) if self._deployment.lack(node) else "",
+                "remedy": self._remedy(node) if self._deployment.loss(node) else "",
             }
             for node, process in ((node, self._servers.get(node.name)) for node in self._deployment.nodes)
         ]
@@ -273,7 +287,7 @@ class RunningCluster:
         await asyncio.to_thread(self._deployment.lose, self._cluster.topology.node(node))
 
     async def lacking(self, _: Say) -> dict[str, str]:
-        found = {node.name: self._deployment.lack(node) for node in self._deployment.nodes}
+        found = {node.name: self._deployment.loss(node) for node in self._deployment.nodes}
         return {name: lack for name, lack in found.items() if lack} | {
             node.name: "it does not run"
             for node in self._deployment.nodes
@@ -310,6 +324,10 @@ class RunningCluster:
                 self._rebuilding = None
 
     async def restart(self, _: Say, node: str) -> None:
+        server = self._cluster.topology.node(node)
+        if server.role == "zookeeper" and self._deployment.loss(server) and not self._can_join_quorum(server):
+            what = f"{node} cannot copy its data, because it reaches no majority of ZooKeeper's servers"
+            raise ClusterError(what, "`pghc up` repairs all servers and links.", node=node)
         await self._end(node)
         self._deployment.take_rows(self._cluster.topology.node(node))
         await self.start(_, node)
@@ -366,11 +384,24 @@ class RunningCluster:
 
     def _remedy(self, node: Node) -> str:
         """The advice for a server that cannot start with its present data."""
-        lacking = [each.name for each in self._deployment.nodes if self._deployment.lack(each)]
+        lacking = [each.name for each in self._deployment.nodes if self._deployment.loss(each)]
         return lost_data.remedy(self._cluster.topology, node, self._deployment.primaries[node.region], lacking)
 
     def _runs(self, node: Node) -> bool:
         return node.name in self._servers and self._servers[node.name].running
+
+    def _can_join_quorum(self, node: Node) -> bool:
+        """Whether a ZooKeeper server reaches a majority of servers that run and may vote."""
+        closed = [{link.source, link.target} for link in self._running_wan().links() if link.state != "open"]
+        servers = self._of_role("zookeeper")
+        voters = [
+            each
+            for each in servers
+            if self._state(each, self._servers.get(each.name)) == "running"
+            and not self._deployment.loss(each)
+            and {node.region, each.region} not in closed
+        ]
+        return 2 * len(voters) > len(servers)
 
     def _launch(self, role: str) -> None:
         for node in self._of_role(role):
@@ -412,7 +443,7 @@ class RunningCluster:
 
     async def _wait_for_node(self, node: Node, process: Process) -> None:
         if node.role == "zookeeper":
-            await self._readiness.wait_for_zookeeper(node, process)
+            await self._readiness.wait_for_zookeeper(node, process, quorum=self._can_join_quorum(node))
         elif node.role == "api":
             await self._readiness.wait_for_api(node, process)
         else:

@@ -12,6 +12,7 @@ from pghc.cluster.faults.actions import ACTIONS, act, require_ability
 from pghc.cluster.faults.ledger import OpenFault
 from pghc.cluster.interface import Backend
 from pghc.cluster.links import LinkStatus
+from pghc.cluster.lost_data import LostForGood
 from pghc.errors import ClusterError, Conflict, Unavailable
 from pghc.topology import Pair
 
@@ -157,6 +158,8 @@ def _retry_during_faults(step: Callable[[], object], seconds: float) -> None:
     while True:
         try:
             step()
+        except LostForGood:
+            raise
         except ClusterError, Conflict, Unavailable:
             if time.monotonic() > deadline:
                 raise

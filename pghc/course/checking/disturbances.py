@@ -141,9 +141,10 @@ class _ClusterWatch:
         return {server["name"]: server["pid"] for server in self._servers()}
 
     def _broken_part(self) -> str:
-        """A server or link that does not work now, in words. A lesson may leave a server without its data."""
+        """A server or link that does not work now, in words. A lesson may leave a database without its data."""
         for server in self._servers():
-            if server["state"] != "running" and not server["lack"]:
+            may_be_lost = self._backend.topology.node(server["name"]).role != "zookeeper"
+            if server["state"] != "running" and not (server["lack"] and may_be_lost):
                 return f"the server {server['name']} was {server['state']}"
         if isinstance(self._backend, Embedded):
             for link in self._backend.links():
@@ -162,9 +163,9 @@ class _ClusterWatch:
         return ""
 
     def _silent_server(self) -> Disturbance | None:
-        """A server that does not answer, unless a lesson has left it without its data."""
+        """A server that does not answer, unless it is a database that a lesson has left without its data."""
         for node in self._backend.status().nodes:
-            if node.role == "api" or node.accessible or node.lack:
+            if node.role == "api" or node.accessible or (node.lack and node.role != "zookeeper"):
                 continue
             if FULL_REFUSAL.search(node.detail):
                 return Disturbance(f"the server {node.name} has too many open connections", FULL_REMEDY)

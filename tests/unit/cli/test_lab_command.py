@@ -43,6 +43,6 @@ def test_after_ctrl_c_only_the_last_line_says_what_is_left(
 
 def test_no_advice_says_that_pghc_down_stops_a_real_cluster(serve, monkeypatch, capsys):
     monkeypatch.setattr(Clusters, "status", Kind.status)
-    monkeypatch.setattr(lessons, "start_cluster", lambda _: None)
+    monkeypatch.setattr(lessons, "start_even_if_broken", lambda _: True)
     serve(lambda: None, "kubernetes")
     assert "pghc down" not in capsys.readouterr().out

@@ -1,0 +1,49 @@
+"""The way back to a working cluster, for `pghc up`, the live page's "Repair all" and a lesson's first cell."""
+
+from contextlib import suppress
+
+from pghc.cluster import lost_data
+from pghc.cluster.embedded.backend import Embedded
+from pghc.cluster.failover.promotion import TooFarBehind
+from pghc.cluster.failover.replacing import Replacing
+from pghc.cluster.interface import Backend
+from pghc.errors import BadInput
+from pghc.host import Progress
+
+
+def repair(backend: Backend, progress: Progress, *, afresh: bool = False) -> None:
+    """Start the cluster, end its faults and replace lost primaries. Raises `LostForGood`, and as `Backend.up` does.
+
+    ``afresh``: first delete the data of all servers.
+    """
+    if afresh:
+        if not isinstance(backend, Embedded):
+            what = f"a cluster of the backend {backend.name} cannot start afresh in one step, nothing was deleted"
+            raise BadInput(what, "`pghc down --purge` deletes it, and `pghc up` creates a new one.")
+        backend.up(progress, afresh=True)
+        return
+    backend.up(progress)
+    if isinstance(backend, Replacing) and (regions := _without_primary(backend)):
+        _replace_primaries(backend, regions, progress)
+        backend.up(progress)  # it copies the replicas, and waits for replication
+
+
+def _without_primary(backend: Replacing) -> list[str]:
+    """The regions whose primary has lost its data."""
+    lacking = backend.lacking()
+    return [name for name in backend.topology.names if backend.view(name).primary() in lacking]
+
+
+def _replace_primaries(backend: Replacing, regions: list[str], progress: Progress) -> None:
+    """Promote a replica in each region that has one. Then copy the other regions, which needs a primary."""
+    topology, lacking = backend.topology, backend.lacking()
+    for name in regions:
+        if any(node not in lacking for node in topology.region(name).databases):
+            with suppress(TooFarBehind):
+                backend.promote(name, progress=progress)
+    remaining = _without_primary(backend)
+    if len(remaining) == len(topology.names):
+        what = "every primary has lost its data, and no replica has all entries, so the chain is lost for good"
+        raise lost_data.LostForGood(what, lost_data.AFRESH)
+    for name in remaining:
+        backend.rebuild(name, progress)

@@ -1,0 +1,37 @@
+"""Which losses no repair undoes, and how a server's log appears in an error."""
+
+from dataclasses import replace
+
+import pytest
+
+from pghc.cluster.embedded.deployment import tail
+from pghc.cluster.lost_data import for_good, is_database
+from pghc.cluster.topology_files import load
+
+DATABASES = [node.name for node in load().nodes if is_database(node)]
+
+
+@pytest.mark.parametrize(
+    ("lost", "what"),
+    [
+        (["us-east-zookeeper", *DATABASES[1:]], None),
+        (["us-east-zookeeper", "ap-south-zookeeper"], "ZooKeeper's log is lost for good"),
+        (DATABASES, "the chain is lost for good"),
+    ],
+)
+def test_data_is_lost_for_good_without_a_majority_of_zookeepers_disks_or_any_database(lost, what):
+    error = for_good(load(), lost)
+    assert what in str(error) if what else error is None
+
+
+def test_one_of_two_zookeeper_servers_is_no_majority():
+    two = replace(
+        load(), regions=load().regions[:2], delays_ms={pair: 1 for pair in load().pairs if "ap-south" not in pair}
+    )
+    assert for_good(two, ["us-east-zookeeper"])
+
+
+def test_the_end_of_a_log_keeps_javas_error_and_drops_its_stack_trace():
+    frames = "\tat org.apache.zookeeper.server.quorum.QuorumPeer.start(QuorumPeer.java:1136)\n" * 20
+    log = f"java.io.IOException: No snapshot found\n{frames}\t... 4 more\n"
+    assert tail(log).strip() == "java.io.IOException: No snapshot found"
