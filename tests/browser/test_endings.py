@@ -1,4 +1,4 @@
-"""A run on the live page that ends during a fault, its verdict after the repair, and data that stays lost."""
+"""A run on the live page that ends during a fault, its verdict after the repair, and lost data."""
 
 import re
 from pathlib import Path
@@ -67,7 +67,7 @@ def test_a_repair_by_another_program_renews_the_verdict_ten_minutes_after_the_ru
     assert check_history(read_history(path)).valid
 
 
-def test_a_lost_region_is_drawn_as_lost_until_its_rebuild_and_repair_all_says_so(page: Page) -> None:
+def test_a_lost_region_is_drawn_as_lost_until_repair_all_rebuilds_it(page: Page) -> None:
     run_causal(page)
     stop(page)
     page.click('[data-choose="ap-south"]')
@@ -78,11 +78,8 @@ def test_a_lost_region_is_drawn_as_lost_until_its_rebuild_and_repair_all_says_so
     assert stored
     expect(cells(page, "ap-south", "lost")).to_have_count(stored)
 
-    page.click('aside [data-do="heal"]')
-    expect(part(page, "error")).to_contain_text("The data of ap-south is still lost")
-    expect(part(page, "error")).to_contain_text('Click ap-south on the map, and press "Rebuild the region".')
-    expect(part(page, "log")).not_to_contain_text("Finished")
     page.click('[data-choose="ap-south"]')
-    page.get_by_role("button", name="Rebuild the region").click()
-    done(page, "Rebuilt ap-south")
+    expect(part(page, "inspector")).to_contain_text("Servers that have lost their disks: 4 of 4.")
+    page.click('aside [data-do="heal"]')
+    done(page, "Finished Repair all")
     expect(cells(page, "ap-south", "here")).to_have_count(stored)

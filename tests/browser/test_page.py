@@ -265,6 +265,39 @@ def test_a_server_offers_only_what_is_possible_in_its_state(chromium: Browser, t
         assert "entries" not in (lost.get_attribute("aria-label") or "")
 
 
+def test_the_page_warns_before_data_is_lost_for_good_and_then_offers_only_a_fresh_start(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    with told(chromium, tmp_path) as (page, put):
+        about = part(page, "inspector")
+        page.click('[data-server="ap-south-zookeeper"]')
+        expect(about).not_to_contain_text("for good")
+        put(k="up", v="us-east-zookeeper", s="lost", d="")
+        expect(about).to_contain_text("If you destroy its disk, ZooKeeper's log is lost for good")
+        put(k="up", v="ap-south-zookeeper", s="lost", d="")
+        expect(part(page, "headline")).to_have_text("ZooKeeper's log is lost for good")
+        expect(part(page, "tries").get_by_role("button")).to_have_text(["Start afresh: delete all data"])
+        assert actions(page) == []
+
+
+def test_the_page_names_a_new_primary_and_offers_no_promotion_without_a_majority(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    with told(chromium, tmp_path) as (page, put):
+        put(k="run", s="done", w="causal", c=1, ok=3, v=True, x="valid")
+        page.reload()
+        expect(page.locator('.writers [value="causal"]')).to_be_checked()
+        put(k="up", v="eu-west-primary", s="lost", d="")
+        expect(page.locator('[data-region="eu-west"] .count')).to_have_text("no primary")
+        page.click('[data-server="eu-west-primary"]')
+        for state, offered in (("stopped", "Repair all"), ("running", "Make eu-west-replica-1 the primary")):
+            for region in ("us-east", "ap-south"):
+                put(k="up", v=f"{region}-zookeeper", s=state, d="follower")
+            expect(part(page, "inspector").locator(".buttons button")).to_have_text([offered])
+        put(k="role", v="eu-west", d="eu-west-replica-1")
+        expect(part(page, "why")).to_contain_text("eu-west-replica-1 is now the primary of eu-west")
+
+
 def test_a_region_can_be_lost_by_click_and_a_cut_link_offers_to_open_it(chromium: Browser, tmp_path: Path) -> None:
     with told(chromium, tmp_path) as (page, put):
         page.click('[data-choose="eu-west"]')

@@ -14,7 +14,7 @@ from pghc.lab.live.control import hello
 from pghc.lab.live.events import Event, Stream, make
 from tests.helpers import ROOT
 from tests.helpers.browsing import Address, part, serving
-from tests.helpers.playing import KEPT, Played
+from tests.helpers.playing import KEPT, Played, play
 
 #: A window's size, and the smallest letters of the class's parts in it. The first is 1280 x 720 with a zoom of 150 %.
 SCREENS = {(853, 480): 14, (1280, 720): 16, (1366, 768): 16, (1920, 1080): 24}
@@ -103,6 +103,23 @@ def test_the_class_sees_everything_at_once_in_large_letters(tab: Page, three_reg
     assert flaws_on_each_screen(played, times) == set()
     expect(tab.locator(".entry").first).to_be_in_viewport()
     expect(part(tab, "tries").get_by_role("button").first).to_be_in_viewport(ratio=1)
+
+
+def test_the_explanation_an_error_and_the_word_recording_are_in_view_on_a_projector(
+    tab: Page, three_regions: Address, tmp_path: Path
+) -> None:
+    tab.set_viewport_size({"width": 853, "height": 480})
+    played = shown_live(tab, three_regions, "causal-cut")
+    played.go(played.time("doing", name="mend") - 100)
+    tab.evaluate("pghc.header.problem('Could not run causal. '.repeat(8))")
+    for shown in (part(tab, "why"), part(tab, "error"), part(tab, "lanes")):
+        expect(shown).to_be_in_viewport(ratio=0.99)
+    tab.get_by_role("button", name="Controls").click()
+    for shown in (tab.locator('aside [data-do="run"]'), part(tab, "error"), tab.get_by_text("Dismiss")):
+        expect(shown).to_be_in_viewport(ratio=0.99)
+    tab.locator('aside [data-do="run"]').hover()  # the error does not cover it
+    play(tab, "causal-cut", tmp_path)
+    expect(part(tab, "recording")).to_be_in_viewport(ratio=1)
 
 
 def test_a_long_headline_and_large_numbers_fit_too(tab: Page, three_regions: Address) -> None:

@@ -12,11 +12,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pghc.app.writers.choosing import NAMES
+from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.faults.actions import ABILITIES, ACTIONS, act
-from pghc.cluster.interface import Backend, CanPartition, CanPause, CanReplace, Status
-from pghc.errors import BadInput, ClusterError, PghcError
+from pghc.cluster.interface import Backend, CanPartition, CanPause
+from pghc.cluster.lost_data import LostForGood
+from pghc.cluster.repair import repair
+from pghc.errors import BadInput, PghcError
 from pghc.host import Progress
-from pghc.host.wording import listed
 from pghc.lab.live.commands_elsewhere import for_any_terminal
 from pghc.lab.live.events import Stream, make
 from pghc.lab.live.observer import Observer
@@ -47,7 +49,9 @@ SAYINGS = {name: _fault_saying(name) for name in ACTIONS} | {
     ),
     "stop": Saying("Ctrl-C", "interrupt the kernel"),
     **dict.fromkeys(("open", "mend"), Saying("Ctrl-C, or wait until the seconds are over", "leave the with block")),
-    **dict.fromkeys(("start", "heal"), Saying("pghc up", "lab.backend.up()")),
+    "start": Saying("pghc up", "lab.backend.up()"),
+    "heal": Saying("pghc up", "lab.backend.up(); lab.restore()"),
+    "afresh": Saying("pghc up --afresh", "Lab.attach(afresh=True)"),
     "resume": Saying("Ctrl-C, or wait until the seconds are over", 'lab.backend.resume("{node}")'),
     "lose": Saying("pghc fault lose {name}", 'with lab.faults.lose("{name}"): ...'),
     "promote": Saying("pghc promote {region} --to {node}", 'lab.backend.promote("{region}", "{node}")'),
@@ -62,6 +66,7 @@ def hello(backend: Backend) -> dict[str, Any]:
         "coasts": coasts(),
         "servers": [[node.name, node.region, node.role] for node in backend.topology.nodes if node.role != "api"],
         "can": [name for name, protocol in ABILITIES.items() if isinstance(backend, protocol)],
+        "afresh": isinstance(backend, Embedded),
         "writers": list(NAMES),
         "sayings": {
             name: [_portable_command(saying.command, backend), saying.python] for name, saying in SAYINGS.items()
@@ -96,6 +101,7 @@ class Control:
             "run": (self._run, ("writer", "clients", "seconds")),
             "stop": (self._runs.stop, ()),
             "heal": (self._heal, ("progress",)),
+            "afresh": (self._start_afresh, ("progress",)),
             **{name: (partial(act, backend, name), action.parameters) for name, action in ACTIONS.items()},
         }
 
@@ -168,7 +174,7 @@ class Control:
         try:
             does(*(progress if each == "progress" else given[each] for each in parameters))
         except PghcError as trouble:
-            error = _without_driver_text(trouble)
+            error = self._for_the_page(name, trouble)
         except Exception as trouble:
             error = f"unexpected {type(trouble).__name__}: {trouble}"
         with self._lock, suppress(ValueError):  # first, because the event may lead to the same order again
@@ -176,11 +182,22 @@ class Control:
         self._stream.put(make("did", id=number, name=name, given=given, python=said, error=error))
         self.observer.look()
 
+    def _for_the_page(self, name: str, trouble: PghcError) -> str:
+        """The error's sentences, with a button as the remedy where the page has one."""
+        if isinstance(trouble, LostForGood) and isinstance(self._backend, Embedded):
+            return f'{trouble.what}. Press "Start afresh".'
+        server, found, _ = trouble.what.partition(": connection failed")  # the database driver's account follows
+        if found:
+            return f"{server} does not answer. Look at its state on the map, repair it, and try again."
+        if name in ("promote", "rebuild") and not isinstance(trouble, BadInput):
+            return f'{trouble.what}. Press "Repair all".'
+        return str(trouble)
+
     def _run(self, _writer: str, clients: int, seconds: int) -> None:
         self._runs.run(clients, seconds, self.think_seconds)
 
     def _heal(self, progress: Progress) -> None:
-        """Repair all that needs no decision. Raises `ClusterError` if lost data remains."""
+        """Repair all servers and links. Raises `LostForGood` if no server has a copy of some data."""
         backend = self._backend
         if isinstance(backend, CanPause):
             for node in backend.status().nodes:
@@ -189,28 +206,9 @@ class Control:
                         backend.resume(node.name)
         if isinstance(backend, CanPartition):
             self._links.submit(backend.heal_links).result()
-        backend.up(progress)
-        if isinstance(backend, CanReplace):
-            _refuse_losses(backend.status())
+        repair(backend, progress)
 
-
-def _refuse_losses(status: Status) -> None:
-    """Raise `ClusterError` if servers lack their data. It names them, or their region if all its databases do."""
-    lost = [node for node in status.nodes if node.lack]
-    if not lost:
-        return
-    with_data = {node.region for node in status.nodes if node.role in ("primary", "replica") and not node.lack}
-    names = dict.fromkeys(node.name if node.region in with_data else node.region for node in lost)
-    regions = dict.fromkeys(node.region for node in lost)
-    raise ClusterError(
-        f"the data of {listed(names)} is still lost, because a restart cannot bring it back",
-        f'Click {listed(regions)} on the map, and press "Rebuild the region".',
-    )
-
-
-def _without_driver_text(trouble: PghcError) -> str:
-    """The error's sentences. The database driver's account of a failed connection is replaced."""
-    server, found, _ = trouble.what.partition(": connection failed")
-    if found:
-        return f"{server} does not answer. Look at its state on the map, repair it, and try again."
-    return str(trouble)
+    def _start_afresh(self, progress: Progress) -> None:
+        self._runs.end()
+        repair(self._backend, progress, afresh=True)
+        self.observer.follow_restart()

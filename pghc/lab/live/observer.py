@@ -25,6 +25,8 @@ from pghc.app.lease import USERS, Holder
 from pghc.app.postgres.store import CHANNEL
 from pghc.app.zookeeper.client import LOST
 from pghc.app.zookeeper.log import Log
+from pghc.cluster import lost_data
+from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.interface import Backend, CanPartition
 from pghc.cluster.links import LinkStatus
 from pghc.core.chain import ROOT, Row, link
@@ -105,18 +107,27 @@ class Observer:
 
     def __init__(self, backend: Backend, stream: Stream) -> None:
         self.backend, self.stream = backend, stream
-        topology = backend.topology
-        self._views = {name: backend.view(name) for name in topology.names}
-        self._evidence, self._lock = Evidence(topology.names), threading.Lock()
+        self.restarts = 0  # of the whole cluster
+        self._lock = threading.Lock()
+        self._switching = threading.RLock()  # held while the threads start or end
+        self._stop = threading.Event()
+        self._amiss = threading.Event()  # the status is needed
+        self._ordered = threading.Event()  # a link may have changed
+        self._threads: list[threading.Thread] = []
+        self._begin({name: backend.view(name) for name in backend.topology.names})
+
+    def _begin(self, views: dict[str, View]) -> None:
+        """Watch the servers of these views, of which nothing is known yet."""
+        topology = self.backend.topology
+        self._views = views
+        self._evidence = Evidence(topology.names)
         self._states: dict[str, tuple[str, str]] = {}
         self._losses: Counter[str] = Counter()  # by server, it grows whenever its data is seen to be gone
         self._primaries: dict[str, str] = {}
         self._links: dict[tuple[str, str], LinkStatus] = {}
         self._ends: dict[str, tuple[int, int, int]] = {}  # by region: its chain, watermark and greatest entry
         self._holders: list[Holder] = []
-        self._stop = threading.Event()
-        self._amiss = threading.Event()  # the status is needed
-        self._ordered = threading.Event()  # a link may have changed
+        self._emptied: set[str] = set()  # the servers without data, by the last status
         self._unnumbered: dict[int, None] = {}
         self._writer = ""
         self._writer_read = 0.0
@@ -131,24 +142,50 @@ class Observer:
             works.append(_PrimaryWatcher(self, self._views[region.name], self._evidence).run)
             works += [partial(self._watch_replica, self._views[region.name], node) for node in region.databases]
         self._works = works
-        self._threads: list[threading.Thread] = []
         self.start()
 
     def start(self) -> None:
         """Begin to watch, also again after `close`."""
+        with self._switching:
+            if self._threads and not self.stopped:
+                return
+            self._await_threads()
+            self._stop.clear()
+            self._threads = [threading.Thread(target=work, name="live", daemon=True) for work in self._works]
+            for thread in self._threads:
+                thread.start()
+
+    def _await_threads(self) -> None:
         for thread in self._threads:  # one that waits for a silent server would otherwise go on beside its successor
             thread.join(_LAST_REQUEST)
-        self._stop.clear()
-        self._threads = [threading.Thread(target=work, name="live", daemon=True) for work in self._works]
-        for thread in self._threads:
-            thread.start()
 
     def close(self) -> None:
-        self._stop.set()
-        self.look()
-        deadline = time.monotonic() + 5
-        for thread in self._threads:
-            thread.join(max(deadline - time.monotonic(), 0.01))
+        with self._switching:
+            self._stop.set()
+            self.look()
+            deadline = time.monotonic() + 5
+            for thread in self._threads:
+                thread.join(max(deadline - time.monotonic(), 0.01))
+
+    def follow_restart(self) -> None:
+        """If the whole cluster was started again, perhaps afresh, forget all events and watch its new servers."""
+        with self._switching, suppress(PghcError):
+            if self.stopped or not self._has_moved():
+                return
+            views = {name: self.backend.view(name) for name in self.backend.topology.names}
+            self.close()
+            self._await_threads()
+            self.restarts += 1
+            self.stream.clear()
+            self._begin(views)
+
+    def _has_moved(self) -> bool:
+        """Whether the servers have new ports, as after each start of an embedded cluster."""
+        if isinstance(self.backend, Embedded):
+            with suppress(PghcError):  # it does not run
+                central = self.backend.topology.central
+                return self.backend.view(central).addresses != self._views[central].addresses
+        return False
 
     def __enter__(self) -> Self:
         return self
@@ -229,14 +266,19 @@ class Observer:
                 primaries={region: down[node] for region, node in self._primaries.items() if node in down},
                 voters={region.name for region in topology.regions if region.zookeeper in down},
                 cuts={pair for pair, link in self._links.items() if link.state != "open"},
+                for_good=lost_data.for_good(topology, [node for node, state in down.items() if state == "lost"]),
             )
 
     @property
     def are_level(self) -> bool:
         """Whether all primaries answer, and their chains are equally long."""
+        return len(self.ends) == 1 and not self.outage().primaries
+
+    @property
+    def ends(self) -> set[tuple[int, int, int]]:
+        """A value that changes whenever a primary's chain does."""
         with self._lock:
-            ends = set(self._ends.values())
-        return len(ends) == 1 and not self.outage().primaries
+            return set(self._ends.values())
 
     def losses(self, node: str) -> int:
         """A number that grows whenever the server loses its data."""
@@ -287,7 +329,10 @@ class Observer:
                     role = zookeeper_role(self._views[region.name].addresses[region.zookeeper], 1.0)
                 except OSError:
                     self.silent(region.zookeeper)
-                else:
+                    continue
+                if not role:
+                    self._amiss.set()  # only the status says whether it has its data
+                if role or region.zookeeper not in self._emptied:
                     self.state(region.zookeeper, "running", role or "no quorum")
 
     def _watch_log_times(self) -> None:
@@ -348,10 +393,16 @@ class Observer:
                 continue
             self._amiss.clear()
             with suppress(PghcError):
-                for node in self.backend.status().nodes:
+                if self._has_moved():  # in another thread, because this one has to end for it
+                    threading.Thread(target=self.follow_restart, name="live", daemon=True).start()
+                nodes = self.backend.status().nodes
+                self._emptied = {node.name for node in nodes if node.lack}
+                for node in nodes:
                     with self._lock:
                         ours = self._states.get(node.name, ("", ""))
-                    if node.role == "api" or ours[0] != "running" or node.state not in ("running", "unreachable"):
+                    if node.role == "zookeeper" and node.lack:  # it may run, and wait for a leader to copy from
+                        self.state(node.name, "lost")
+                    elif node.role == "api" or ours[0] != "running" or node.state not in ("running", "unreachable"):
                         state = "lost" if node.lack and node.state == "stopped" else node.state
                         state = "unreachable" if state == "running" and node.role != "api" else state
                         self.state(node.name, state, node.detail if node.role != "zookeeper" else ours[1])

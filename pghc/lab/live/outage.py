@@ -3,7 +3,8 @@
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from pghc.errors import Unavailable
+from pghc.cluster.lost_data import LostForGood
+from pghc.errors import PghcError, Unavailable
 from pghc.host.wording import listed
 
 _REPAIR = 'Press "Repair all", and start again.'
@@ -14,24 +15,25 @@ class Outage:
     """What does not work in these ``regions``. It is true if there is anything.
 
     ``primaries``: by region, the state of a primary that is down. ``voters``: the regions whose ZooKeeper server is
-    down. ``cuts``: the source and target of each link that is not open.
+    down. ``cuts``: the source and target of each link that is not open. ``for_good``: what no repair brings back.
     """
 
     regions: Sequence[str]
     primaries: Mapping[str, str]
     voters: Collection[str]
     cuts: Collection[tuple[str, str]]
+    for_good: LostForGood | None = None
 
     def __bool__(self) -> bool:
         return bool(self.primaries or self.voters or self.cuts)
 
-    def obstacle(self) -> Unavailable | None:
+    def obstacle(self) -> PghcError | None:
         """The error that says why no run can begin, or None if one can."""
+        if self.for_good:
+            return self.for_good
         if lost := [region for region, state in self.primaries.items() if state == "lost"]:
-            return Unavailable(
-                f"a run begins a new chain on every primary, and that of {listed(lost)} has lost its data",
-                f'Click {listed(lost)} on the map, press "Rebuild the region", and start again.',
-            )
+            what = f"a run begins a new chain on every primary, and that of {listed(lost)} has lost its data"
+            return Unavailable(what, _REPAIR)
         if self.primaries:
             what = f"a run begins a new chain on every primary, and that of {listed(self.primaries)} is down"
             return Unavailable(what, _REPAIR)

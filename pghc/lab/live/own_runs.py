@@ -34,10 +34,15 @@ class OwnRuns:
         self._closed = threading.Event()
         self._present: _PresentRun | None = None
         self._last: Run | None = None
+        self._restarts = observer.restarts  # of the cluster, when the last run began
 
     def close(self) -> None:
         """End the present run. One that is reserved does not begin."""
         self._closed.set()
+        self.end()
+
+    def end(self) -> None:
+        """Stop the present run, and wait until it has ended."""
         self.stop()
         for _ in polls(30, 0.05):
             if not self._present:
@@ -71,6 +76,7 @@ class OwnRuns:
         present.clients, present.seconds = clients, seconds
         try:
             self._check_start()
+            restarts = self._observer.restarts
             self._stream.put(present.event("starting"))
             done = runner.run(
                 self._backend,
@@ -86,14 +92,14 @@ class OwnRuns:
             if done.verdict.valid is None and not self._observer.outage():  # a region was only slow
                 renewed = self._judge_again(done)
                 done = done if renewed is None else renewed
-            self._last = done
+            self._last, self._restarts = done, restarts
             self._finish(present.result(done))
         except BaseException as trouble:
             self._finish(
                 present.event("failed" if present.crew else "refused", present.acknowledged, text=str(trouble))
             )
             raise
-        if done.verdict.valid is None:
+        if _may_change(done):
             threading.Thread(target=self._renew_verdict, args=(present, done), name="live", daemon=True).start()
 
     def _check_start(self) -> None:
@@ -112,7 +118,7 @@ class OwnRuns:
             self._stream.put(event)
 
     def _is_current(self, run: Run) -> bool:
-        return run.chain is not None and run.chain >= self._observer.chain
+        return self._restarts == self._observer.restarts and run.chain is not None and run.chain >= self._observer.chain
 
     def _judge_again(self, done: Run) -> Run | None:
         with suppress(PghcError, OSError):  # another fault, a new chain, or the history was deleted
@@ -120,9 +126,15 @@ class OwnRuns:
         return None
 
     def _renew_verdict(self, ended: _PresentRun, done: Run) -> None:
-        """Judge the run again whenever the regions are level, until it has a verdict or a new chain begins."""
-        while self._last is done and self._is_current(done) and not self._closed.wait(REPORT_SECONDS):
+        """Judge the run again whenever the regions are level, until its verdict is final or a new chain begins."""
+        judged = None
+        while self._last is done and _may_change(done) and self._is_current(done):
+            if self._closed.wait(REPORT_SECONDS):
+                return
             if self._present or self._observer.stopped or not self._observer.are_level:
+                continue
+            ends = self._observer.ends
+            if done.verdict.valid and (ends == judged or self._observer.outage()):
                 continue
             renewed = self._judge_again(done)
             if renewed is None:
@@ -131,8 +143,16 @@ class OwnRuns:
             event = ended.result(renewed)
             with self._lock:
                 if self._last is done and not self._present:  # a start that is refused leaves the chain as it is
-                    self._last = renewed
-                    self._stream.put(event)
+                    if str(renewed.verdict) != str(done.verdict):
+                        self._stream.put(event)
+                    self._last = done = renewed
+                    judged = ends
+
+
+def _may_change(run: Run) -> bool:
+    """Whether a repair may change the verdict: there is none, or appends with an unknown outcome may still arrive."""
+    valid = run.verdict.valid
+    return valid is None or (valid and run.unknown > 0)
 
 
 class _PresentRun:

@@ -38,6 +38,7 @@ export class Lanes {
       "div",
       { class: "heading" },
       h("h2", { "data-part": "ends" }, this.title, " ", this.which),
+      button("Controls ↓", () => view.player.element.scrollIntoView({ block: "end" }), { class: "quiet further" }),
       this.followButton,
     );
     this.element = h("section", { class: "chains" }, heading, this.lanes);

@@ -2,7 +2,7 @@
 
 import { button, clamp, fill, h, html, setAttribute, setText } from "./dom.js";
 import { isActive, isDamaged, ordersAt, REPAIRS, writerAt } from "./facts.js";
-import { logLine } from "./sentences.js";
+import { logLine, REPAIR_WORK } from "./sentences.js";
 import { WRITERS } from "./writers.js";
 
 const LOG_LINES = 3;
@@ -26,7 +26,7 @@ export class Controls {
     this.start = this.orderButton("Start", () => this.#run(), "main");
     this.stop = this.orderButton("Stop", () => ({ do: "stop" }));
     this.heal = this.orderButton("Repair all", () => ({ do: "heal" }));
-    this.heal.title = "Start and resume servers, and open all links. Lost data stays lost, and a wrong chain wrong.";
+    this.heal.title = `${REPAIR_WORK.heal} A wrong chain stays wrong.`;
     this.log = h("ol", { class: "log", "data-part": "log" });
     this.same = h("div", { class: "same", "data-part": "same" });
     const form = h(
@@ -67,11 +67,13 @@ export class Controls {
   }
 
   #changed() {
+    this.hasWriter = true;
     this.clients.value = this.#run().clients;
     this.showCommands(this.#run());
   }
 
   #select(writer) {
+    this.hasWriter = true;
     for (const radio of this.radios) if (radio.value === writer) radio.checked = true;
   }
 
@@ -99,7 +101,8 @@ export class Controls {
     const { order, earlier } = this.sent;
     const kind = ["run", "lose", ...REPAIRS].includes(order.do) ? "doing" : "did";
     const answers = ({ id, name, given }) => name === order.do && given.writer === order.writer && !earlier.has(id);
-    if (this.view.seen.until(kind, time).some(answers)) this.sent = null;
+    // A fresh start clears the events, perhaps before this tab has drawn its beginning
+    if ([kind, "did"].some((each) => this.view.seen.until(each, time).some(answers))) this.sent = null;
     return this.sent && order;
   }
 
@@ -130,8 +133,8 @@ export class Controls {
     const active = isActive(run);
     if (this.queued && (!active || writer === this.queued.writer)) this.give(this.queued);
     const running = active || writing ? writer : null;
-    if (running && running !== this.running && !this.queued) {
-      this.#select(running); // it may have been started in another tab
+    if ((running && running !== this.running && !this.queued) || (writer && !this.hasWriter)) {
+      this.#select(writer); // it may have been started in another tab, or before a reload
       this.clients.value = run?.clients ?? this.clients.value;
       this.showCommands(this.#run());
     }

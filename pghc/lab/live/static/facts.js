@@ -5,7 +5,7 @@ import { decode } from "./seen.js";
 const ACTIVE = ["starting", "running", "judging"];
 /** The states of a server without data. */
 const EMPTY = ["lost", "rebuilding"];
-export const REPAIRS = ["heal", "start", "resume", "promote", "rebuild"];
+export const REPAIRS = ["heal", "afresh", "start", "resume", "promote", "rebuild"];
 /** An append without an answer for this long counts as waiting. Results of this period count as recent. */
 const RECENT_MS = 1000;
 /** A run is stalled after this long without an acknowledged append, and a region is behind without an entry. */
@@ -66,7 +66,15 @@ function verdictAt(seen, time, run) {
   return { valid, number, text, checked: Boolean(checked), renews, greatest, forked, unlinked };
 }
 
-function serversAt(seen, time) {
+/** What no repair brings back if these servers have no data: "log", "chain" or nothing. As in pghc/cluster/lost_data.py. */
+export function lostForGood(seen, isEmpty) {
+  const voters = seen.servers.filter(({ role }) => role === "zookeeper");
+  if (voters.length && 2 * voters.filter(isEmpty).length >= voters.length) return "log";
+  const databases = seen.servers.filter(({ role }) => role !== "zookeeper");
+  return databases.length && databases.every(isEmpty) ? "chain" : "";
+}
+
+export function serversAt(seen, time) {
   const all = seen.servers.map(({ name, region }) => {
     const state = seen.state(name, time);
     return { name, region, state, role: seen.role(name, time), down: Boolean(state) && state !== "running" };
@@ -85,6 +93,8 @@ function serversAt(seen, time) {
   const leader = seen.leader(time);
   return {
     lost,
+    forGood: lostForGood(seen, ({ name }) => seen.state(name, time) === "lost"),
+    promoted: seen.servers.filter(({ name, role }) => role === "replica" && seen.role(name, time) === "primary"),
     emptied: withRole("primary")
       .filter(({ region, state }) => EMPTY.includes(state) || lost.includes(region))
       .map(({ region }) => region),
@@ -146,6 +156,12 @@ function behindAt(seen, time) {
   return all.filter(({ lacks }) => lacks > 0);
 }
 
+/** Whether the last order was a "Repair all" that has failed. */
+function isUnrepaired(seen, time) {
+  const last = seen.until("did", time).at(-1);
+  return last?.name === "heal" && Boolean(last.error);
+}
+
 export function factsAt(seen, time) {
   const who = writerAt(seen, time);
   const orders = ordersAt(seen, time);
@@ -155,6 +171,7 @@ export function factsAt(seen, time) {
     ...linksAt(seen, time),
     verdict: verdictAt(seen, time, who.run),
     repairs: orders.filter(({ name }) => REPAIRS.includes(name)),
+    unrepaired: isUnrepaired(seen, time),
     loss: orders.find(({ name }) => name === "lose"),
     clients: clientsAt(seen, time, who.run),
     behind: behindAt(seen, time),
@@ -165,5 +182,7 @@ export function factsAt(seen, time) {
 export function isDamaged(seen, time) {
   const ways = seen.pairs.flatMap(([one, other]) => [seen.link(one, other, time), seen.link(other, one, time)]);
   const changed = ({ open, delay, jitter, usual }) => !open || jitter > 0 || (delay !== null && delay !== usual);
-  return ways.some(changed) || seen.servers.some(({ name }) => (seen.state(name, time) ?? "running") !== "running");
+  const isDown = ({ name }) => (seen.state(name, time) ?? "running") !== "running";
+  const { leaderless, apart } = serversAt(seen, time).zookeeper;
+  return ways.some(changed) || seen.servers.some(isDown) || leaderless || apart.length > 0 || isUnrepaired(seen, time);
 }

@@ -17,6 +17,7 @@ export class Header {
     this.why = h("span", { "data-part": "why" });
     this.clients = h("strong", { "data-part": "clients" });
     this.tries = h("div", { class: "tries buttons", "data-part": "tries" });
+    const recording = view.replay && h("strong", { class: "recording", "data-part": "recording" }, "recording");
     this.story = h(
       "div",
       { class: "story", "data-part": "story" },
@@ -28,7 +29,14 @@ export class Header {
     this.sentence = h("p", { class: "sentence" });
     this.detail = h("p", { "data-part": "detail" });
     this.details = h("details", {}, h("summary", {}, "The checker's explanation"), this.detail);
-    this.verdict = h("div", { class: "verdict", "data-part": "verdict" }, this.word, this.sentence, this.details);
+    this.verdict = h(
+      "div",
+      { class: "verdict", "data-part": "verdict" },
+      recording,
+      this.word,
+      this.sentence,
+      this.details,
+    );
     this.run = h("p", { class: "counts", "data-part": "run" });
     this.spoken = h("p", { class: "spoken", role: "status" });
     this.error = h("span", { role: "alert", "data-part": "error" });
@@ -39,7 +47,7 @@ export class Header {
       button("Dismiss", () => this.problem(""), { class: "quiet" }),
     );
     const status = h("div", { class: "status" }, this.verdict, this.run);
-    this.element = h("header", {}, this.spoken, this.story, status, this.alert);
+    this.element = h("header", {}, this.spoken, this.story, status);
   }
 
   /** Show why the server has refused a request. */
@@ -107,13 +115,13 @@ export class Header {
     if (key === this.offered) return;
     this.offered = key;
     if (this.tries.contains(document.activeElement)) view.element.focus({ preventScroll: true });
-    const offer = ({ label, follow, orders }, index) => {
+    const offer = ({ label, follow, orders, danger }, index) => {
       const press = ({ detail }) => {
         if (detail > 1) return; // the first click of the two may have put another button here
         if (follow) view.followOne();
         else for (const order of orders) view.order(order);
       };
-      return button(label, press, { class: index ? "" : "main" });
+      return button(label, press, { class: danger ? "danger" : index ? "" : "main" });
     };
     this.tries.replaceChildren(...(tries.length ? [h("span", {}, "Try:"), ...tries.map(offer)] : []));
   }

@@ -1,7 +1,8 @@
 // The actions for a chosen server, link or region. They appear beside it, so also under a finger.
 
 import { button, clamp, h } from "./dom.js";
-import { ordersAt, REPAIRS } from "./facts.js";
+import { lostForGood, ordersAt, REPAIRS, serversAt } from "./facts.js";
+import { canReplace } from "./sentences.js";
 
 const ROLES = {
   primary: (region) => `Takes all writes of ${region}.`,
@@ -15,6 +16,7 @@ const CONDITIONS = {
   rebuilding: "It is copying the data of another server.",
   unreachable: "It does not answer.",
 };
+const FOR_GOOD = { log: "ZooKeeper's log", chain: "the chain" };
 const LONGEST_DELAY_MS = 600;
 
 export class Inspector {
@@ -60,9 +62,12 @@ export class Inspector {
     const { seen, element } = this;
     const { server, region, link } = this.chosen;
     const repairing = ordersAt(seen, Infinity).some(({ name }) => REPAIRS.includes(name));
+    this.facts = serversAt(seen, Infinity);
     const ways = link && [seen.link(link[0], link[1], Infinity), seen.link(link[1], link[0], Infinity)];
     const servers = seen.servers.map(({ name }) => [this.#state(name), seen.role(name, Infinity)]);
-    const shown = JSON.stringify(link ? ways.map(({ open }) => open) : [servers, repairing]);
+    const shown = JSON.stringify(
+      link ? ways.map(({ open }) => open) : [servers, repairing, canReplace(this.facts.zookeeper)],
+    );
     if (shown !== this.shown) {
       this.shown = shown;
       const {
@@ -103,6 +108,22 @@ export class Inspector {
     return this.seen.hello.can.includes(ability) && this.view.controls.orderButton(text, () => order, look);
   }
 
+  /** The button for a promotion or a rebuild, or "Repair all" if that has to come first. */
+  #replace(text, order, hasSource = true) {
+    if (this.facts.forGood) return null;
+    if (hasSource && canReplace(this.facts.zookeeper)) return this.#offer("replace", text, order);
+    return this.view.controls.orderButton("Repair all", () => ({ do: "heal" }));
+  }
+
+  /** A warning if no repair could follow the loss of these servers. `action` begins its sentence. */
+  #warning(action, servers) {
+    const what = lostForGood(this.seen, ({ name }) => servers.includes(name) || this.#state(name) === "lost");
+    if (!what || this.facts.forGood || !this.seen.hello.can.includes("replace")) return [];
+    return [
+      h("p", { class: "warning" }, `${action}, ${FOR_GOOD[what]} is lost for good, and you have to start afresh.`),
+    ];
+  }
+
   #server(node) {
     const { seen } = this;
     const { region } = seen.byName.get(node);
@@ -113,23 +134,33 @@ export class Inspector {
       .find((name) => seen.role(name, Infinity) === "replica" && this.#state(name) === "running");
     const kill = this.#offer("kill", "Kill", { do: "kill", node }, "danger");
     const lose = this.#offer("replace", "Destroy its disk", { do: "lose", name: node }, "danger");
-    const promote = (successor, text) => this.#offer("replace", text, { do: "promote", region, node: successor });
+    const promote = (successor, text) => this.#replace(text, { do: "promote", region, node: successor });
+    const hasSource = {
+      primary: this.facts.lost.includes(region),
+      replica: this.#state(seen.primary(region, Infinity)) === "running",
+      zookeeper: true,
+    }[role];
     const buttons = {
       running: [
         kill,
         this.#offer("pause", "Pause", { do: "pause", node }),
         lose,
-        role === "replica" && promote(node, "Make it the primary"),
+        role === "replica" && canReplace(this.facts.zookeeper) && promote(node, "Make it the primary"),
       ],
       stopped: [this.#offer("kill", "Start", { do: "start", node }), lose],
       paused: [this.#offer("pause", "Resume", { do: "resume", node }), kill],
       lost: [
         role === "primary" && spare
           ? promote(spare, `Make ${spare} the primary`)
-          : this.#offer("replace", "Rebuild", { do: "rebuild", name: node }),
+          : this.#replace("Rebuild", { do: "rebuild", name: node }, hasSource),
       ],
     };
-    return { title: node, text: CONDITIONS[state] ?? ROLES[role](region), buttons: buttons[state] };
+    let text = CONDITIONS[state] ?? ROLES[role](region);
+    if (state === "lost" && this.facts.forGood) text = "Its data is gone, and no rebuild is possible.";
+    // Only an embedded cluster reports that a ZooKeeper server's disk is empty
+    if (state === "stopped" && role === "zookeeper" && !seen.hello.afresh) text = "Stopped.";
+    const parts = buttons[state]?.includes(lose) ? this.#warning("If you destroy its disk", [node]) : [];
+    return { title: node, text, parts, buttons: buttons[state] };
   }
 
   #region(name) {
@@ -137,7 +168,7 @@ export class Inspector {
     const servers = this.seen.serversOf(name);
     const lost = servers.filter((server) => this.#state(server) === "lost").length;
     if (lost) {
-      const rebuild = this.#offer("replace", "Rebuild the region", { do: "rebuild", name });
+      const rebuild = this.#replace("Rebuild the region", { do: "rebuild", name });
       return {
         title: name,
         text: `Servers that have lost their disks: ${lost} of ${servers.length}.`,
@@ -148,6 +179,7 @@ export class Inspector {
     return {
       title: name,
       text: "If you lose a region, all its servers stop at once, and their disks are destroyed.",
+      parts: this.#warning("If you lose this one", servers),
       buttons: [lose],
     };
   }

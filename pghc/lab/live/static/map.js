@@ -170,7 +170,7 @@ export class WorldMap {
     const { complete, greatest } = this.view.seen.regionMark(name, time);
     let has = greatest > complete ? `gap after ${digits(complete)}` : counted(complete, "entry", "entries");
     if (complete === null) has = "";
-    setText(count, facts.lost.includes(name) ? "lost" : has);
+    setText(count, facts.lost.includes(name) ? "lost" : facts.emptied.includes(name) ? "no primary" : has);
     const report = facts.writing && facts.clients.find(({ region }) => region === name);
     const idle = facts.writing || this.view.replay ? "" : "no run in progress";
     setText(clients, report ? clientsWords(report) : idle);

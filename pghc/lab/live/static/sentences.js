@@ -1,11 +1,12 @@
 // The facts in words: what is happening, why, and what to try.
 //
-// A story is { state, tone, headline, why, tries }. Each of its tries is { label, orders } or { label, follow: true }.
+// A story is { state, tone, headline, why, tries }. Each of its tries is { label, orders, danger } or { label, follow: true }.
 
 import { capital, counted, digits, listed, phrases, STATES, sentenceStart } from "./words.js";
 import { WRITERS } from "./writers.js";
 
 const REPAIR_ALL = { label: "Repair all", orders: [{ do: "heal" }] };
+const START_AFRESH = { label: "Start afresh: delete all data", orders: [{ do: "afresh" }], danger: true };
 const FOLLOW_ONE = { label: "Follow one append", follow: true };
 const startWith = (writer) => ({ label: `Start ${writer}`, orders: [{ do: "run", writer }] });
 
@@ -18,8 +19,9 @@ function linkName(ways) {
   return ways.length === 2 ? `between ${source} and ${target}` : `from ${source} to ${target}`;
 }
 
-const REPAIR_WORK = {
-  heal: "It opens all links and starts all stopped servers that have their data.",
+export const REPAIR_WORK = {
+  heal: "It opens all links, starts all servers, replaces a lost primary, and copies lost data from other servers.",
+  afresh: "It deletes the data of all servers, and creates an empty cluster.",
   start: "The server starts with the data on its disk.",
   resume: "The server continues where it was paused.",
   promote: "The replica becomes the primary of its region.",
@@ -36,7 +38,7 @@ function repairing(facts) {
     headline: order?.name === "heal" ? "Repair under way: all servers and links" : `Repair under way: ${what}`,
     why: [
       order?.step ? `Latest step: ${order.step}.` : REPAIR_WORK[order?.name ?? "rebuild"],
-      WRITERS.get(facts.writer)?.repair,
+      order?.name !== "afresh" && WRITERS.get(facts.writer)?.repair,
     ],
     tries: [],
   };
@@ -47,6 +49,28 @@ function losing({ loss }) {
   const why = ["Its processes are killed, and their files are deleted."];
   return { state: "losing", tone: "busy", headline: capital(phrases(loss).doing), why, tries: [] };
 }
+
+function beyondRepair({ forGood, zookeeper }, seen) {
+  if (!forGood) return null;
+  const emptied = zookeeper.down.filter(({ state }) => state === "lost").length;
+  const cause = {
+    log: `${emptied} of its ${zookeeper.voters.length} servers have lost their disks, and only a majority with data can elect a leader.`,
+    chain: "Every database has lost its data, so no copy is left.",
+  };
+  const remedy = seen.hello.afresh
+    ? "Starting afresh deletes the chain and all databases in the cluster, but none of your files."
+    : "`pghc down --purge` deletes the cluster, and `pghc up` creates a new one.";
+  return {
+    state: "gone",
+    tone: "bad",
+    headline: `${forGood === "log" ? "ZooKeeper's log" : "The chain"} is lost for good`,
+    why: [cause[forGood], remedy],
+    tries: [seen.hello.afresh && START_AFRESH],
+  };
+}
+
+/** Whether a single promotion or rebuild can succeed. Otherwise "Repair all" has to come first. */
+export const canReplace = ({ outvoted, leaderless, apart }) => !outvoted && !leaderless && !apart.length;
 
 function withoutQuorum(facts) {
   const { voters, down, outvoted, leaderless } = facts.zookeeper;
@@ -61,6 +85,13 @@ function withoutQuorum(facts) {
   };
 }
 
+/** Whether all links and the primaries and ZooKeeper servers of all other regions work. */
+function isOnlyFault({ cuts, primaries, zookeeper }, region) {
+  return (
+    !cuts.length && canReplace(zookeeper) && [...primaries, ...zookeeper.down].every((each) => each.region === region)
+  );
+}
+
 function lostRegion(facts) {
   const { lost } = facts;
   if (!lost.length) return null;
@@ -71,7 +102,10 @@ function lostRegion(facts) {
       "No client can write there until a rebuild copies the data of another region.",
       lost.length === 1 && meaning(facts, "lost"), // the writers' promises cover one lost region
     ],
-    tries: [{ label: `Rebuild ${lost[0]}`, orders: [{ do: "rebuild", name: lost[0] }] }],
+    tries: [
+      isOnlyFault(facts, lost[0]) && { label: `Rebuild ${lost[0]}`, orders: [{ do: "rebuild", name: lost[0] }] },
+      REPAIR_ALL,
+    ],
   };
 }
 
@@ -82,7 +116,8 @@ function primaryDown(facts, seen, time) {
   const spare = seen
     .serversOf(region)
     .find((name) => seen.role(name, time) === "replica" && seen.state(name, time) === "running");
-  const promote = spare && { label: `Promote ${spare}`, orders: [{ do: "promote", region, node: spare }] };
+  const promote = spare &&
+    canReplace(facts.zookeeper) && { label: `Promote ${spare}`, orders: [{ do: "promote", region, node: spare }] };
   return {
     state: "primary",
     headline:
@@ -90,7 +125,7 @@ function primaryDown(facts, seen, time) {
         ? `The primary of ${region} ${STATES[state]}`
         : `The primaries of ${listed(down.map((each) => each.region))} are down`,
     why: ["A region can insert entries only on its primary.", meaning(facts, "primary")],
-    tries: [state !== "lost" && REPAIR_ALL, promote],
+    tries: state === "lost" && isOnlyFault(facts, region) ? [promote, REPAIR_ALL] : [REPAIR_ALL, promote],
   };
 }
 
@@ -137,13 +172,19 @@ function voterDown({ zookeeper, lost }) {
   };
 }
 
-function replicaDown({ replicas, lost }) {
+function replicaDown({ replicas, lost, promoted }) {
   const down = replicas.filter(({ region }) => !lost.includes(region));
   if (!down.length) return null;
+  const successors = promoted.filter(({ region }) => down.some((each) => each.region === region));
   return {
     state: "replica",
     headline: down.length === 1 ? stateOf(down[0]) : `${down.length} replicas are down`,
-    why: ["Appends do not wait for replicas. A replica only copies its primary, for readers and as a spare."],
+    why: [
+      ...successors.map(
+        ({ name, region }) => `${name} is now the primary of ${region}, and the others are its replicas.`,
+      ),
+      "Appends do not wait for replicas. A replica only copies its primary, for readers and as a spare.",
+    ],
   };
 }
 
@@ -154,10 +195,11 @@ function faulty(facts, seen, time) {
   const [first, ...others] = FAULTS.map((fault) => fault(facts, seen, time)).filter(Boolean);
   if (!first) return null;
   const also = others.map(({ headline }) => headline.replace(/^The /, "the "));
+  const last = facts.unrepaired && seen.hello.afresh ? START_AFRESH : facts.verdict.greatest > 0 && FOLLOW_ONE;
   return {
     tone: "warn",
     ...first,
-    tries: [...(first.tries ?? [REPAIR_ALL]), facts.verdict.greatest > 0 && FOLLOW_ONE],
+    tries: [...(first.tries ?? [REPAIR_ALL]), last],
     why: [...first.why, also.length > 0 && `Also, ${listed(also)}.`],
   };
 }
@@ -315,7 +357,7 @@ function waiting({ verdict }, seen) {
 }
 
 /** The first that applies is told. */
-const STORIES = [repairing, losing, faulty, starting, failed, stalled, broken, lagging, working, waiting];
+const STORIES = [repairing, losing, beyondRepair, faulty, starting, failed, stalled, broken, lagging, working, waiting];
 
 export function storyOf(facts, seen, time) {
   const story = STORIES.reduce((found, tell) => found ?? tell(facts, seen, time), null);

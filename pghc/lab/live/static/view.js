@@ -75,7 +75,7 @@ export class View {
         onkeydown: (event) => this.key(event),
         onpointerdown: (event) => this.#pressed(event),
       },
-      h("div", { class: "frame" }, this.header.element, body, this.player.element),
+      h("div", { class: "frame" }, this.header.element, this.header.alert, body, this.player.element),
     );
   }
 

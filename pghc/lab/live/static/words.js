@@ -43,6 +43,7 @@ const ORDERS = {
   promote: ["promote", "promoting", "promoted", ({ node }) => node],
   rebuild: ["rebuild", "rebuilding", "rebuilt", ({ name }) => name],
   heal: ["finish", "working on", "finished", () => "Repair all"],
+  afresh: ["start", "starting", "started", () => "afresh"],
 };
 
 /** An event "doing" or "did" as a phrase in each tense. */

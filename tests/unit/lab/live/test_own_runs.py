@@ -78,6 +78,23 @@ def test_during_a_fault_a_run_ends_without_a_verdict_and_gets_one_when_the_regio
     until("the verdict is renewed", lambda: page.verdicts() == [None, True])
 
 
+def test_a_valid_run_is_judged_again_when_its_unanswered_appends_arrive(page: Page) -> None:
+    def valid(entries: int) -> Mock:
+        run = finished(valid=True)
+        run.unknown, run.verdict.__str__ = 2, lambda _: f"{entries} entries"
+        return run
+
+    page.workload.return_value = valid(44)
+    page.observer.ends = 44
+    page.judge.side_effect = lambda *_: valid(page.observer.ends)
+    page.observer.are_level = True
+    page.run()
+    until("the chains are read again", lambda: page.judge.called)
+    page.observer.ends = 46
+    until("the verdict is renewed", lambda: len(page.verdicts()) == 2)
+    assert field(events_in(page.stream)[-1], "text") == "46 entries"
+
+
 def test_a_late_verdict_is_not_reported_once_the_next_run_has_been_ordered(page: Page) -> None:
     judges: list[threading.Thread] = []
 

@@ -12,7 +12,6 @@ from unittest.mock import Mock, patch
 
 import pytest
 
-from pghc.cluster.interface import NodeStatus
 from pghc.cluster.topology_files import load
 from pghc.errors import BadInput, ClusterError
 from pghc.lab.live.control import Control
@@ -100,21 +99,6 @@ def test_a_link_that_is_cut_mended_and_cut_again_stays_cut_although_the_first_cu
     assert backend.set_link.call_args.kwargs["state"] == "cut"
 
 
-def test_a_repair_names_each_server_whose_data_stays_lost_or_its_region_if_no_database_there_has_any() -> None:
-    nodes = [
-        NodeStatus(node.name, node.region, node.role, "running", accessible=True, lack="no data" if is_lost else "")
-        for node in load().nodes
-        for is_lost in [node.name == "eu-west-replica-1" or node.region == "ap-south"]
-    ]
-    backend = SimpleNamespace(topology=load(), **{name: Mock() for name in ("up", "lose", "promote", "rebuild")})
-    backend.status = lambda: Mock(nodes=nodes)
-    stream = Stream()
-    with closing(Control(backend, stream, Mock())) as asked:
-        asked.do({"do": "heal"})
-        until("the order has ended", lambda: stream.last == 2)
-    assert b"data of eu-west-replica-1 and ap-south is still lost" in stream.since(0)[1]
-
-
 def test_a_failed_connection_is_reported_without_the_text_of_the_database_driver() -> None:
     failure = ClusterError('us-east-primary: connection failed: connection to server at "127.0.0.1", port 1 failed')
     stream = Stream()
@@ -168,7 +152,7 @@ def test_an_order_is_ignored_while_the_same_one_is_carried_out_and_not_afterward
         ({}, [], [("us-east", "ap-south")], None),
         ({}, ["us-east"], [("us-east", "ap-south")], None),
         ({"eu-west": "paused"}, [], [], "that of eu-west is down"),
-        ({"eu-west": "lost"}, ["eu-west"], [], "Rebuild the region"),
+        ({"eu-west": "lost"}, ["eu-west"], [], 'has lost its data. Press "Repair all"'),
         ({}, ["us-east", "eu-west"], [], "ZooKeeper has no majority"),
         ({}, ["eu-west"], [("us-east", "ap-south")], "ZooKeeper has no majority"),
         ({}, [], [("us-east", "ap-south"), ("ap-south", "eu-west")], "ap-south cannot reach ZooKeeper's majority"),
