@@ -3,16 +3,17 @@
 import random
 import re
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from typing import Any
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from pghc.cluster.embedded.backend import Embedded
+from pghc.cluster.interface import Status
 from pghc.cluster.repair import repair
 from pghc.lab.live import show
-from pghc.lab.live.events import field
+from pghc.lab.live.events import Event, field
 from pghc.topology import Topology
 from tests.helpers.browsing import looking, part, run, serving, stop
 from tests.helpers.clusters import embedded, near
@@ -25,6 +26,7 @@ AFRESH = "Start afresh: delete all data"
 #: The stories of a cluster without a fault.
 CALM = re.compile(r"^(idle|finished|failed|forked|unlinked|invalid)$")
 ADVICE = re.compile(f"^(Repair all|Rebuild .*|Promote .*|{AFRESH})$")
+PRESS = "(buttons) => buttons.map((button) => (button.click(), button.textContent))"
 
 
 class Lecturer:
@@ -32,49 +34,49 @@ class Lecturer:
 
     def __init__(self, page: Page, shown: show.Show) -> None:
         self.page, self._stream, self._do = page, shown.stream, shown.do
-
-    @contextmanager
-    def order(self) -> Iterator[None]:
-        """Wait until the order that the block gives has succeeded."""
-
-        def ended() -> list[Any]:
-            return [each for each in events_in(self._stream) if each["k"] == "did" and field(each, "name") != "run"]
-
-        before = ended()[-1:]
-        yield
-        until("the order has ended", lambda: ended()[-1:] not in ([], before))
-        last = ended()[-1]
-        print(field(last, "python"))
-        assert field(last, "error") is None
+        self._awaited: Event | None = None
 
     def do(self, order: Order) -> None:
-        with self.order():
-            self._do(order)
+        self._do(order)
+        self._await_order()
 
-    def await_picture(self, cluster: Embedded) -> None:
-        """Wait until the page shows each server as it is."""
+    def _await_order(self) -> None:
+        """Wait until the next order has ended. It must succeed."""
+        until("the order has ended", lambda: self._last_order() not in (None, self._awaited))
+        self._awaited = self._last_order()
+        print(field(self._awaited, "python"))
+        assert field(self._awaited, "error") is None
 
-        def agrees() -> bool:
-            nodes = [node for node in cluster.status().nodes if node.role != "api"]
-            states = {
-                node.name: "lost" if node.lack else node.state.replace("unreachable", "running") for node in nodes
-            }
-            show_all = """(states) => Object.entries(states).every(
+    def _last_order(self) -> Event | None:
+        ended = (each for each in reversed(events_in(self._stream)) if each["k"] == "did")
+        return next((each for each in ended if field(each, "name") not in ("run", "stop")), None)
+
+    def _shows(self, status: Status) -> bool:
+        """Whether the page shows each server as it is, and as many cut links."""
+        nodes = [node for node in status.nodes if node.role != "api"]
+        states = {node.name: "lost" if node.lack else node.state.replace("unreachable", "running") for node in nodes}
+        cuts = sum(link.state != "open" for link in status.links)
+        agrees = """([states, cuts]) => document.querySelectorAll(".wire.cut").length === cuts
+            && Object.entries(states).every(
                 ([name, state]) => document.querySelector(`[data-server="${name}"]`).classList.contains(state))"""
-            return self.page.evaluate(show_all, states)
-
-        until("the page shows each server as it is", agrees)
+        return self.page.evaluate(agrees, [states, cuts])
 
     def follow_advice(self, cluster: Embedded) -> list[str]:
         """Press the first button after "Try" until the cluster is whole. Returns the labels."""
         pressed: list[str] = []
-        while not cluster.status().healthy or any(link.is_impaired for link in cluster.links()):
-            assert len(pressed) < 4, pressed
-            self.await_picture(cluster)
-            first = part(self.page, "tries").get_by_role("button").first
-            expect(first).to_have_text(ADVICE)
-            with self.order():
-                pressed.append(first.evaluate("(button) => (button.click(), button.textContent)"))
+        first = self.page.locator('[data-part="tries"] button:first-of-type', has_text=ADVICE)
+
+        def is_whole() -> bool:
+            """If it is not, and the page has advice for its present state, follow that."""
+            status = cluster.status()
+            if status.healthy and not any(link.is_impaired for link in status.links):
+                return True
+            if self._shows(status) and (labels := first.evaluate_all(PRESS)):
+                pressed.extend(labels)
+                self._await_order()
+            return False
+
+        until("the advice has led to a whole cluster", is_whole, 480)
         return pressed
 
 
