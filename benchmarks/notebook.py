@@ -244,6 +244,7 @@ CASES = [
     Case("decide", 500, "operations on a register", lambda _, n: partial(decide, operations(n, "write"), "register")),
     Case("kept.graph", 500, "operations", lambda _, n: decide(operations(n)).graph),
     Case("kept.plot", 500, "operations", lambda _, n: decide(operations(n)).plot),
+    Case("kept.timeline", 500, "operations", lambda _, n: decide(operations(n)).timeline),
     Case("kept.table", 500, "operations", lambda _, n: decide(operations(n)).table),
     Case("MessageTrace.figure", 5, "rounds", lambda _, n: partial(trace(n).figure, REGIONS, "A protocol")),
     Case("plots.ancestry", 3000, "entries", lambda _, n: partial(plots.ancestry, forked(n))),
