@@ -203,6 +203,7 @@ def test_a_reload_asks_first_while_a_field_is_being_edited(page, field):
     expect(page.locator(field)).to_have_value("0.75")
 
 
+@pytest.mark.exhaustive("a rare race with a slow reply")
 def test_a_late_reply_does_not_change_the_number_that_is_being_typed(page, marking):
     held = []
     page.route(SAVES, lambda route: held.append(route), times=1)

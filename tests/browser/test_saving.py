@@ -210,6 +210,7 @@ def stop_autosaves(page: Page) -> None:
     page.keyboard.press("End")
 
 
+@pytest.mark.exhaustive("a rare case: a save takes many seconds")
 def test_one_slow_save_does_not_delay_the_next(editor, file):
     write = hold_an_autosave(editor)
     editor.clock.fast_forward("00:25")  # so JupyterLab would wait for 250 s
