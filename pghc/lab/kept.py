@@ -8,6 +8,7 @@ from typing import Any, Literal, overload
 lazy import networkx as nx
 lazy import pandas as pd
 
+from pghc.host.wording import capitalized
 from pghc.lab.consistency.checker import promises_of
 from pghc.lab.consistency.lists_and_sets import GUARANTEES
 from pghc.lab.consistency.operations import Kind, Operation, Value
@@ -133,7 +134,7 @@ class Kept(Promises):
 
     def _heading(self) -> str:
         if self.lost:
-            return self.summary[0].upper() + self.summary[1:]
+            return capitalized(self.summary)
         why = self.why_no_more
         if why is None:
             return (

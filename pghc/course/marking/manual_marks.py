@@ -38,7 +38,7 @@ def _points(given: object, name: str, most: float = math.inf) -> float | None:
     if not _PLAIN_NUMBER.fullmatch(text) or math.isinf(float(text)):
         raise _Refused(f'"{text}" is not valid as {name}. Type a plain number of 0 or more, such as 1 or 0.5.')
     if float(text) > most:
-        raise _Refused(f"{text} is above the maximum of {most:g}. Lower it, and give any more as extra credit.")
+        raise _Refused(f"{text} is above the maximum of {most:g}. Lower it, and give the rest as extra credit.")
     return float(text)
 
 

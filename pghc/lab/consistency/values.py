@@ -3,17 +3,17 @@
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from enum import Enum
 from types import NoneType
-from typing import Any
+from typing import Any, TypeGuard
 
 from pghc.errors import BadInput
 
 _PLAIN = {str, int, bool, bytes, NoneType}
 
 
-def frozen(value: Any) -> Hashable:
+def frozen(value: object) -> Hashable:
     """A copy of a user's value that cannot change. A list or a row becomes a tuple. Raises `BadInput`."""
     if type(value) in _PLAIN:
-        return value  # type: ignore[no-any-return]
+        return value
     if isinstance(value, bytearray | memoryview):
         return bytes(value)
     if hasattr(value, "tolist"):  # NumPy's numbers become Python's
@@ -27,10 +27,10 @@ def frozen(value: Any) -> Hashable:
     if not _has_equal_copies(value):
         remedy = "Give a value such as a number, a string or a tuple of these. From a cursor, fetch it first."
         raise BadInput(f"{value!r:.100} cannot be compared with other values", remedy)
-    return value  # type: ignore[no-any-return]
+    return value
 
 
-def is_row(value: object) -> bool:
+def is_row(value: object) -> TypeGuard[Sequence[object]]:
     """Whether the value is a sequence of others, and not a text."""
     return isinstance(value, Sequence) and not isinstance(value, str | bytes | bytearray | memoryview)
 

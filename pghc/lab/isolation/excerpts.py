@@ -44,11 +44,11 @@ class _Excerpt:
         self._facts, self._level, self._part = facts, level, sorted(part)
         transactions = facts.transactions
         steps = {n: transactions[n].steps for n in part}
-        self._sources: dict[int, set[Hashable]] = {}  # by transaction, the keys
+        sources: dict[int, set[Hashable]] = {}  # by transaction, the keys
         for pair in self._wanted():
             for n in self._possible_sources(pair):
-                self._sources.setdefault(n, set()).add(pair[0])
-        for n, keys in self._sources.items():
+                sources.setdefault(n, set()).add(pair[0])
+        for n, keys in sources.items():
             steps.setdefault(n, tuple(step for step in transactions[n].steps if step.op != "read" and step.key in keys))
         self.numbers = sorted(steps)
         excerpt = [transactions[n]._replace(steps=steps[n]) for n in self.numbers]
@@ -89,7 +89,7 @@ class _Excerpt:
         return wanted
 
     def _possible_sources(self, pair: Pair) -> list[int]:
-        """In real time, that is no write which began after the part, or which a like one had replaced before it."""
+        """The writers of the value. In real time, only those that were not too late, and not long replaced."""
         facts = self._facts
         if pair in facts.appender:
             return [facts.appender[pair]]

@@ -115,7 +115,7 @@ class Facts:
             for key, seen in self._list_reads(n):
                 known, other = self._longest.get(key, ((), n))
                 if known[: len(seen)] != seen[: len(known)]:
-                    return Anomaly("diverging list", tuple(dict.fromkeys([other, n])), (key,))
+                    return Anomaly("diverging list", _distinct([other, n]), (key,))
                 if len(seen) > len(known):
                     self._longest[key] = seen, n
                 for value in seen[len(known) :]:

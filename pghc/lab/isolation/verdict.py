@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Self
 
 from pghc.cluster.faults.recent import RecentFault
-from pghc.host.wording import listed
+from pghc.host.wording import capitalized, listed
 from pghc.lab.consistency.final_reads import Loss
 from pghc.lab.isolation.anomalies import MEANINGS, Anomaly, Dependency
 from pghc.lab.isolation.levels import LEVELS, Level
@@ -41,7 +41,7 @@ class Violation:
         """The anomaly's name with Adya's, and what it means."""
         code, meaning = MEANINGS[self.anomaly]
         name = f"{self.anomaly} ({code})" if code else self.anomaly
-        return _capitalized(f"{name}: {meaning}" if name else meaning)
+        return capitalized(f"{name}: {meaning}" if name else meaning)
 
     def reason(self, dependency: Dependency) -> str:
         """Why the dependency's first transaction must come before the other."""
@@ -132,7 +132,7 @@ class Levels:
     @property
     def summary(self) -> str:
         """The verdict in one sentence, without its full stop. Lost data comes before all else."""
-        return _capitalized(str(self.loss)) if self.lost else self._levels_in_words()
+        return capitalized(str(self.loss)) if self.lost else self._levels_in_words()
 
     def _levels_in_words(self) -> str:
         kept = [_keeping(level) for level in LEVELS if self.levels[level]][:1]
@@ -147,7 +147,7 @@ class Levels:
         counts = self.counts
         notes = [f"Transactions: {listed(f'{count:,} {outcome}' for outcome, count in counts.items())}."]
         if self.loss:
-            notes += [f"{_capitalized(note)}." for note in self.loss.notes]
+            notes += [f"{capitalized(note)}." for note in self.loss.notes]
         if self.unknown:
             notes.append("For a definite verdict, read each key before you write it, and never write a value twice.")
         return notes
@@ -188,7 +188,3 @@ def _breaking(violation: Violation) -> str:
     is_countable = violation.anomaly not in ("write skew", "read skew", "circular information flow")
     article = ("an " if violation.anomaly[0] in "aeiou" else "a ") if is_countable else ""
     return f"{text}: it has {article}{violation.anomaly}"
-
-
-def _capitalized(text: str) -> str:
-    return text[:1].upper() + text[1:]

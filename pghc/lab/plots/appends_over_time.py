@@ -7,7 +7,7 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
-from pghc.host.wording import listed
+from pghc.host.wording import capitalized, listed
 from pghc.lab.plots.base import Plot, bare, colour_of, legend_below, title
 from pghc.lab.plots.colours import FAULT, GREY, INK, RED, STYLES
 from pghc.lab.plots.labels import FINE, write
@@ -136,4 +136,4 @@ def _conclusion(runs: Sequence[tuple[str, Run]]) -> str:
         None: f"the progress of {listed(names[None])} is unknown",
     }
     heading = "; ".join(sentence for live, sentence in sentences.items() if names[live]) or "There is no run"
-    return heading if names[True] or names[False] else heading[0].upper() + heading[1:]
+    return heading if names[True] or names[False] else capitalized(heading)
