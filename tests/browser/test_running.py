@@ -157,8 +157,12 @@ def test_the_start_page_is_current_and_a_check_counts_until_it_has_judged_anew(p
 
     editor = cell_with(page, "Pretty(verdict)").locator(".cm-content")
     check = editor.inner_text()
-    editor.fill("raise KeyboardInterrupt  # in Pretty(verdict)")
-    expect(run(page, "Pretty(verdict)")).to_contain_text("Last time, it passed.")
+    editor.fill("import os; raise KeyboardInterrupt  # in Pretty(verdict)")
+    interrupted = run(page, "Pretty(verdict)")
+    expect(interrupted).to_contain_text("Last time, it passed.")
+    expect(interrupted).to_contain_text("If it was importing a package")  # this kernel has not loaded the lab
+    expect(interrupted).not_to_contain_text("Traceback")
+    expect(interrupted.locator("pre").first).to_have_css("word-break", "normal")
     expect_count("1 of 1")
     editor.fill(check)
 

@@ -40,8 +40,9 @@ class Kernel:
             kind, content = heard["msg_type"], heard["content"]
             if kind == "error":
                 shown = f"{content['ename']}: {''.join(content['traceback'])}"
-            elif content.get("metadata", {}).get(VANISHES):
-                continue  # it says what a slow cell waits for
+            elif content.get("metadata", {}).get(VANISHES):  # it says how far a slow cell has got
+                if once and once in (progress := content["data"].get("text/plain", "")):
+                    return progress
             elif kind in ("execute_result", "display_data", "update_display_data"):
                 shown = content["data"]["text/plain"]
             elif kind == "stream":

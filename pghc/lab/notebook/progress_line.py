@@ -39,21 +39,23 @@ def _reporting(work: str) -> Iterator[None]:
 
 @contextmanager
 def line(text: str) -> Iterator[Progress]:
-    """Show ``text``. The block gets a function that replaces it."""
+    """Show ``text``. The block gets a function that replaces it. Only the last text of a finished block stays."""
     if current_shell() is None:
         yield lambda _: None
         return
-    handle = display(Pretty(text), display_id=True)
+    handle = display(Pretty(text), display_id=True, metadata={VANISHES: True})
     shown = text
 
     def tell(now: str) -> None:
         nonlocal shown
         if handle and now != shown:
             shown = now
-            handle.update(Pretty(now))
+            handle.update(Pretty(now), metadata={VANISHES: True})
 
     with _reporting(text):
         yield tell
+    if handle:
+        handle.update(Pretty(shown))
 
 
 @contextmanager

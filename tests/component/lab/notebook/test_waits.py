@@ -8,6 +8,8 @@ import time
 import pytest
 from jupyter_client.manager import start_new_kernel
 
+from pghc.lab.notebook.progress_line import VANISHES
+
 SETUP = """
 import time
 from pghc.lab.notebook import progress_line, waits
@@ -97,3 +99,12 @@ def test_the_line_costs_a_child_process_no_further_part_of_the_lab():
     ours = {name.removeprefix("pghc.lab.notebook.") for name in loaded if name.startswith("pghc.")}
     assert ours == {"pghc.lab", "pghc.lab.notebook", "progress_line", "shell", "waits"}
     assert "IPython" not in loaded
+
+
+def test_a_line_of_progress_is_marked_to_vanish_until_its_work_has_ended(kernel):
+    messages = []
+    code = "with progress_line.line('starting') as tell:\n    tell('10 appends')"
+    kernel.execute_interactive(code, allow_stdin=False, output_hook=messages.append, timeout=60)
+    shown = [each["content"] for each in messages if "data" in each["content"]]
+    lines = [(each["data"]["text/plain"], VANISHES in each["metadata"]) for each in shown]
+    assert lines == [("starting", True), ("10 appends", True), ("10 appends", False)]

@@ -7,6 +7,8 @@
   const CONTEXT = 45;
   /** The browser's own rule: while a cell grows, the top of the window stays, or the editor in which somebody types. */
   const NATURAL_ANCHOR = ".jp-Notebook .jp-WindowedPanel-outer .jp-Cell { overflow-anchor: auto; }";
+  /** JupyterLab breaks a long line of output at any letter. */
+  const WHOLE_WORDS = ".jp-Notebook .jp-OutputArea-output pre { word-break: normal; }";
   const INSERT_CELL = ["notebook:insert-cell-above", "notebook:insert-cell-below"];
   /** A save without a reply holds up the later ones for this long. */
   const SAVE_TIMEOUT_MS = 30_000;
@@ -15,9 +17,12 @@
   const KERNEL_TIMEOUT_MS = 300_000;
   /** Python's words, and those of `pghc.course.cells.home_module`. */
   const MISSING_NAME = /['`](\w+)['`](, which)? is not defined/;
+  /** As in `pghc.lab.notebook.short_errors`. */
+  const STOPPED = "KeyboardInterrupt: the cell was stopped";
   /** In Python code: a long string, a comment, or a definition with its body. Then, the parts that bind a name. */
   const NOT_GLOBAL = /""".*?"""|#[^\n]*|^((?:def|class) \w+)[^\n]*(\n+[ \t)][^\n]*)*/gms;
   const BINDING = /^ *(def|class) \w+|\bimport .*|\bas \w+|^ *for .* in (?=.*:)|^[\w ,()[\]]+ = |^\w+=/gm;
+  const IMPORT = /^(import|from) /m;
   /** As in `pghc.course.copies.lesson_files`. */
   const NO_ANSWER = "YOUR ANSWER HERE";
   /** In the metadata of an output, as in `pghc.lab.notebook.progress_line` and `pghc.course.copies.progress`. */
@@ -42,7 +47,7 @@
 
   /** After Shift+Enter, JupyterLab holds the next cell still. So a figure would grow upwards, out of the window. */
   function keepResultsInView(app) {
-    document.head.append(Object.assign(document.createElement("style"), { textContent: NATURAL_ANCHOR }));
+    document.head.append(Object.assign(document.createElement("style"), { textContent: NATURAL_ANCHOR + WHOLE_WORDS }));
     const following = new ResizeObserver(([{ target }]) => reveal(target));
     let notebook = null;
     app.commands.commandExecuted.connect((_, { id }) => {
@@ -146,6 +151,7 @@
 
   const textOf = (output) => [output.evalue ?? output.data?.["text/plain"] ?? ""].flat().join("");
   const isGreen = (output) => textOf(output).startsWith("GREEN: ") || output.metadata?.[WAS_GREEN];
+  const isInterrupt = (output) => output.ename === "KeyboardInterrupt";
 
   function globalNames(cell) {
     const bindings = cell.sharedModel.getSource().replace(NOT_GLOBAL, "$1").match(BINDING) ?? [];
@@ -165,6 +171,16 @@
     cell.outputs.add({ output_type: "display_data", data: { "text/plain": text }, metadata });
   }
 
+  /** `pghc.lab.notebook.short_errors` shortens an interrupt, but only once a cell has imported the lab. */
+  function shortenEarlyInterrupt(cell) {
+    if (!IMPORT.test(cell.sharedModel.getSource())) return;
+    for (const [index, output] of cell.outputs.toJSON().entries()) {
+      if (!isInterrupt(output) || output.traceback[0]?.startsWith(STOPPED)) continue;
+      const line = `${STOPPED}. If it was importing a package, which may be broken now, restart the kernel.`;
+      cell.outputs.set(index, { ...output, traceback: [line] });
+    }
+  }
+
   /** Say what to do about a missing name. A check that could not judge the answer still counts as it did before. */
   function explainRun(cell, notebook, wasGreen) {
     const isCutShort = !cell.executionCount; // by a restart, or by an error in a cell before it
@@ -174,8 +190,7 @@
       const remedy = "Click this cell, choose Run > Run All Above Selected Cell, and then run it again.";
       addNote(cell, `This cell needs cells above it, which have not run since the kernel started.\n${remedy}`);
     }
-    const isInterrupted = cell.outputs.toJSON().some(({ ename }) => ename === "KeyboardInterrupt");
-    if (wasGreen && (isEarly || isCutShort || isInterrupted)) {
+    if (wasGreen && (isEarly || isCutShort || cell.outputs.toJSON().some(isInterrupt))) {
       addNote(cell, "Your answer was not judged. Last time, it passed.", { [WAS_GREEN]: true });
     }
   }
@@ -198,6 +213,7 @@
     } finally {
       if (runs.get(cell) === run && !cell.isDisposed) {
         runs.delete(cell);
+        shortenEarlyInterrupt(cell);
         explainRun(cell, notebook, run.wasGreen);
       }
     }
