@@ -34,6 +34,9 @@ def decide(
 ) -> Kept | Isolation:
     """Which consistency models operations on one object keep, or which isolation levels transactions keep.
 
+    Give each call as an `Operation`, such as ``Operation("Alice", "append", (7,), invoked=0, answered=5)`` or
+    ``Operation("Bob", "read", (3, 7), invoked=6, answered=9)``. A `History` records them for you.
+
     For one object, the result is a `Kept`. The models are "linearizable", "sequentially consistent" and "causal".
     ``kind`` is "list" if the order of a read's values counts, "set" if it does not, and "register" if a write replaces
     the value. The object begins empty, or a register with the value ``initial``. Only a register may repeat a value,
