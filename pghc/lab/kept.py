@@ -47,7 +47,7 @@ def decide(
 
     Raises `BadInput` for a history that is empty, has a malformed operation, or has a process with two operations in
     flight. The limits are 50,000 operations, and 25 million values in all reads together. Transactions may have a
-    million steps together, and with those that have failed, there may be 500,000.
+    million steps together, and there may be 500,000 of them, including failed ones.
     """
     if kind == "transactions":
         return Isolation(**vars(levels_of(operations, initial)))

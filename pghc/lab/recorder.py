@@ -120,7 +120,7 @@ class History:
 
     @property
     def transactions(self) -> list[Transaction]:
-        """All transactions so far, also those that have failed. One that is in flight has an unknown outcome."""
+        """All transactions so far, including failed ones. One that is in flight has an unknown outcome."""
         return self._transactions.snapshot()
 
     def decide(self) -> Any:

@@ -99,10 +99,10 @@ class Search:
         self._left = len(effects) - len(optional)
         self._needed = Counter(pair for n in effects if n not in optional for pair in effects[n].reads)
         self._supply = Counter(pair for effect in effects.values() for pair in effect.writes.items())
-        # The nodes without a blocker, by what they read, and the ranks of those that are worth trying
+        # The unblocked nodes by the value that they read, and the ranks of the nodes to try next
         self._waiting: dict[Pair, set[int]] = defaultdict(set)
         self._ready: list[int] = []
-        # Some can as well come just before their first reader. Those without a blocker, by what they write
+        # Some writes can wait until just before their first reader. The unblocked ones are indexed by their value
         self._can_wait = set(filter(self._matters_only_to_readers, optional))
         self._offers: dict[Pair, set[int]] = defaultdict(set)
         for n in effects:

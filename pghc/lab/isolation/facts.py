@@ -22,8 +22,8 @@ MOST_MISSES = 2000
 class Facts:
     """The facts of transactions that `refusals.checked` has returned. A transaction is known by its index.
 
-    ``effects``: of those that may have committed and can matter. ``sure``: those that have committed, because they say
-    so, or because such a transaction has read what only they wrote. ``optional``: the others.
+    ``effects``: of each transaction that may have committed and can matter. ``sure``: the transactions that report a
+    commit, or are the only writer of a value that a sure one has read. ``optional``: the others.
     ``flaw``: a read that no level allows, or None. ``ends``: when each has certainly committed, or infinity.
     """
 
@@ -82,7 +82,7 @@ class Facts:
         return found
 
     def sources(self, pair: Pair, reader: int) -> list[int]:
-        """Those that may have written this value for the reader. Of more than two, some are left out."""
+        """The transactions that may have written this value for the reader. Of more than two, some are left out."""
         first = [INITIAL] if self.initial.get(pair[0]) == pair[1] else []
         return first + [n for n in self.writers.get(pair, ())[:3] if n != reader]
 
@@ -194,7 +194,7 @@ class Facts:
 
     @cached_property
     def dependencies(self) -> dict[Edge, Dependency]:
-        """Those that follow from values with one possible source. For two transactions, "ww" counts most, then "wr"."""
+        """The edges that follow from values with one possible source. Of several, "ww" counts most, then "wr"."""
         found: dict[Edge, Dependency] = {}
         readers: dict[tuple[Hashable, int], list[int]] = defaultdict(list)  # by key and source
         successors: dict[tuple[Hashable, int], list[int]] = defaultdict(list)

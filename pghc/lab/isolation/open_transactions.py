@@ -20,7 +20,7 @@ from pghc.lab.transient_errors import is_transient
 
 
 class Transactions:
-    """The transactions of one `History`. After a misuse its record may be untrue, so it gives none any more."""
+    """The transactions of one `History`. After a misuse the record may be untrue, so it is no longer handed out."""
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
@@ -82,7 +82,7 @@ class OpenTransaction:
     def __init__(self, history: Transactions, process: str, *, final: bool) -> None:
         self._history = history
         self._steps: list[Step] = []
-        self._is_open = True  # whether steps may be told
+        self._is_open = True  # whether it still accepts reads and writes
         self._has_commit = False  # whether `around` or `commit` has been called
         self._record = Transaction(process, (), time.monotonic_ns(), None, "unknown", "it has not ended", final)
 
@@ -130,7 +130,7 @@ class OpenTransaction:
             self._end("committed")
 
     def commit(self, call: Callable[[], bool]) -> bool:
-        """Time ``call()``, which commits all that was told and returns True, or does nothing and returns False.
+        """Time ``call()``, which commits the recorded writes and returns True, or does nothing and returns False.
 
         This is for a single statement in autocommit, and for any other client. Returns what ``call`` does. The history
         believes it, so it must wait for the commit.

@@ -10,7 +10,7 @@ from pghc.lab.consistency.operations import MOST_OPERATIONS, MOST_VALUES, are_na
 from pghc.lab.consistency.values import as_text, frozen
 from pghc.lab.isolation.transactions import Step, Transaction, Values, shown, shown_key
 
-#: The steps of all transactions together, and the transactions with those that have failed.
+#: Limits for the steps of all transactions together, and for the transactions, including failed ones.
 MOST_STEPS_TOLD, MOST_ATTEMPTS = 1_000_000, 500_000
 
 
@@ -94,7 +94,7 @@ def _remedy_for(transaction: object) -> str:
     if outcome not in ("committed", "failed", "unknown"):
         return 'Its outcome must be "committed", "failed" or "unknown".'
     if not is_time(invoked) or not (answered is None if outcome == "unknown" else is_time(answered)):
-        return 'Give its times as finite numbers. Only with the outcome "unknown", and then always, answered is None.'
+        return 'Give its times as finite numbers. answered must be None if, and only if, the outcome is "unknown".'
     if answered is not None and answered < invoked:
         return "It is answered before it is invoked. Take all times from one clock."
     if final and any(op != "read" for op, _, _ in steps):

@@ -116,7 +116,7 @@ def _listed_migrations(folder: Path, index: Path, scripts: list[Path]) -> list[M
         if script.resolve() not in known and not_deployed.isdisjoint(script.parents):
             if _is_spread(scripts):
                 raise _not_certain(
-                    folder, scripts, f"{script} is no migration of {index.name}", f"Name {index} itself."
+                    folder, scripts, f"{script} is not a migration of {index.name}", f"Name {index} itself."
                 )
             warnings.warn(f"{script} is left out, because {index.name} does not list it.", stacklevel=2)
     return migrations

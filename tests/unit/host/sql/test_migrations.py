@@ -588,7 +588,7 @@ def test_sql_in_several_folders_is_refused_unless_one_tool_explains_all_of_it(tm
 
 def test_a_changelog_that_leaves_out_a_script_of_another_folder_must_be_named_itself(tmp_path):
     saved(saved(tmp_path, ["z.sql", "more/1.sql", "scripts/fix.sql"]), {"master.json": CHANGELOGS["master.json"]})
-    with pytest.raises(BadInput, match=r"fix\.sql is no migration of master\.json\. Name .*master\.json itself"):
+    with pytest.raises(BadInput, match=r"fix\.sql is not a migration of master\.json\. Name .*master\.json itself"):
         scripts.read(tmp_path)
     assert names(tmp_path / "master.json") == ["z.sql", "more/1.sql"]
 
