@@ -91,7 +91,7 @@ class Embedded(Replacing):
     def topology(self) -> Topology:
         """The topology of the cluster, or of the one that `up` would make."""
         cluster = self._files.cluster()
-        return cluster.topology if cluster and cluster.complete else self._wanted or topology_files.load()
+        return cluster.topology if cluster and cluster.is_established else self._wanted or topology_files.load()
 
     # Backend
 
@@ -384,7 +384,7 @@ class Embedded(Replacing):
 
     def _cluster_to_start(self) -> Cluster:
         cluster = self._files.cluster()
-        if cluster is None or not cluster.complete:
+        if cluster is None or not cluster.is_established:
             older = migration.waiting(self.directory)
             new = self._files.new_cluster(self._wanted or (older.topology if older else topology_files.load()))
             return replace(new, durable=older is None and os.environ.get("PGHC_DURABLE") != "0")

@@ -19,7 +19,6 @@ from pathlib import Path
 from pghc.app.direct_connections import open_postgres_async
 from pghc.cluster import lost_data, settings
 from pghc.cluster.app_database import bootstrap
-from pghc.cluster.embedded import places
 from pghc.cluster.embedded.directory import Cluster
 from pghc.cluster.embedded.slow_starts import STALL_SECONDS, Patience, Stalled
 from pghc.cluster.links import Wan
@@ -149,12 +148,8 @@ class LocalDeployment:
             return self.address(node, service)
         return wan.address(region, node, service)
 
-    def delete_data(self) -> None:
-        places.delete_own_files(self.data)
-
     def make_data_directory(self) -> None:
-        """Make an empty data directory that the servers' user owns."""
-        self.delete_data()
+        """Make the data directory of a new cluster, which the servers' user owns."""
         self.data.mkdir(mode=0o700, exist_ok=True)
         self._give_to_servers_user(self.data)
         for node in self.nodes:

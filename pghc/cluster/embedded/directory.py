@@ -37,7 +37,7 @@ _HEAD = b'{\n "format": '
 
 @dataclass(frozen=True)
 class Cluster:
-    """The settings in cluster.json, which the first `up` writes. They last as long as the data."""
+    """The settings in cluster.json, which the first `up` writes. They last until a purge."""
 
     topology: Topology
     credentials: Credentials
@@ -46,6 +46,12 @@ class Cluster:
     complete: bool  # the first start succeeded
     primaries: Mapping[str, str] = field(default_factory=dict)  # by region, if it is not the first one
     durable: bool = False  # acknowledged commits are flushed to disk
+    discarded: bool = False  # a fresh start has given up the data, and has not finished
+
+    @property
+    def is_established(self) -> bool:
+        """Whether a start has ever succeeded. From then on, the cluster keeps its regions and its durability."""
+        return self.complete or self.discarded
 
 
 class ClusterDirectory:
@@ -162,6 +168,7 @@ class ClusterDirectory:
                 saved["complete"],
                 saved.get("primaries", {}),
                 saved.get("durable", False),
+                saved.get("discarded", False),
             )
         except (KeyError, TypeError) as error:
             raise ClusterError(f"{self._cluster} is damaged ({error!r})", DAMAGED) from error
@@ -192,6 +199,7 @@ class ClusterDirectory:
                 "complete": cluster.complete,
                 "primaries": dict(cluster.primaries),
                 "durable": cluster.durable,
+                "discarded": cluster.discarded,
             },
             durable=cluster.durable,
         )
@@ -233,7 +241,7 @@ class ClusterDirectory:
             )
         regions = None
         with suppress(ClusterError, BadInput):
-            regions = cluster.topology.names if (cluster := self.cluster()) and cluster.complete else None
+            regions = cluster.topology.names if (cluster := self.cluster()) and cluster.is_established else None
         try:
             for folder in folders:
                 places.delete_own_files(folder, regions)

@@ -99,7 +99,7 @@ class RunningCluster:
     async def _discard(self, say: Say) -> None:
         """Stop all servers, and mark the cluster as new, so that the next start deletes their data."""
         say("deleting the data of all servers")
-        self._cluster = replace(self._cluster, complete=False, primaries={})
+        self._cluster = replace(self._cluster, complete=False, discarded=self._cluster.is_established, primaries={})
         self._files.save(self._cluster)
         self._deployment.primaries = {region.name: region.primary for region in self._cluster.topology.regions}
         self._up_seconds = None
@@ -125,10 +125,15 @@ class RunningCluster:
             except BaseException:  # also if cancelled
                 await self._stop_servers()
                 if not self._cluster.complete:
-                    self._deployment.delete_data()
+                    self._delete_data()
                 raise
             else:
                 return
+
+    def _delete_data(self) -> None:
+        """Delete the servers' files. Only a failed first start can have left files of other regions."""
+        cluster = self._cluster
+        places.delete_own_files(cluster.data, cluster.topology.names if cluster.is_established else None)
 
     async def _try_cold_start(self, say: Say) -> None:
         deployment = self._deployment
@@ -139,6 +144,7 @@ class RunningCluster:
         await deployment.listen(wan)
         new = not self._cluster.complete
         if new:
+            self._delete_data()
             deployment.make_data_directory()
         else:
             places.restore_access(deployment.data, self._tools.uid, deployment.topology.names)
@@ -149,7 +155,7 @@ class RunningCluster:
         if new:
             await self._wait_for_streams()
             await self._wait_for("api")
-            self._cluster = replace(self._cluster, complete=True)
+            self._cluster = replace(self._cluster, complete=True, discarded=False)
             self._files.save(self._cluster)
 
     async def _start_zookeeper(self) -> None:
