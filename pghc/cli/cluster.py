@@ -68,12 +68,17 @@ def start_cluster(backend: Backend, *, afresh: bool = False) -> None:
     interrupts.leaves("the cluster runs as before" if before.running else "the cluster is stopped")
     if afresh:
         interrupts.leaves("the cluster's data may be deleted: `pghc up` completes the start")
+    elif before.running and not before.healthy:
+        interrupts.leaves("the repair may be half done: `pghc up` completes it")
     # Only an embedded cluster is known to be new. Of a kind cluster, up.sh itself removes what is unfinished
     new = backend.name == "embedded" and not before.running and not Path(before.directory).exists()
     try:
         with terminal.steps("starting the cluster") as progress:
-            repair(backend, progress, afresh=afresh)
-        for line in getattr(backend, "news", ()):  # about the chain of an older version's cluster
+            notes = repair(backend, progress, afresh=afresh)
+        for line in (
+            *notes,
+            *getattr(backend, "news", ()),
+        ):  # the news is about the chain of an older version's cluster
             terminal.note(line, style="")
     except BaseException:
         if interrupts.code and not before.running:

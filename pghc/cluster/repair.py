@@ -11,9 +11,10 @@ from pghc.errors import BadInput
 from pghc.host import Progress
 
 
-def repair(backend: Backend, progress: Progress, *, afresh: bool = False) -> None:
+def repair(backend: Backend, progress: Progress, *, afresh: bool = False) -> list[str]:
     """Start the cluster, end its faults and replace lost primaries. Raises `LostForGood`, and as `Backend.up` does.
 
+    Returns a note for each replaced primary, because its newest writes may be lost with it.
     ``afresh``: first delete the data of all servers.
     """
     if afresh:
@@ -21,11 +22,17 @@ def repair(backend: Backend, progress: Progress, *, afresh: bool = False) -> Non
             what = f"a cluster of the backend {backend.name} cannot start afresh in one step, nothing was deleted"
             raise BadInput(what, "`pghc down --purge` deletes it, and `pghc up` creates a new one.")
         backend.up(progress, afresh=True)
-        return
+        return []
     backend.up(progress)
-    if isinstance(backend, Replacing) and (regions := _without_primary(backend)):
-        _replace_primaries(backend, regions, progress)
-        backend.up(progress)  # it copies the replicas, and waits for replication
+    if not isinstance(backend, Replacing) or not (regions := _without_primary(backend)):
+        return []
+    _replace_primaries(backend, regions, progress)
+    backend.up(progress)  # it copies the replicas, and waits for replication
+    return [
+        f"The primary of {name} had lost its data, and {backend.view(name).primary()} now serves a copy. Acknowledged "
+        "writes that had not reached this copy are missing there, except for the appends of causal and broadcast."
+        for name in regions
+    ]
 
 
 def _without_primary(backend: Replacing) -> list[str]:

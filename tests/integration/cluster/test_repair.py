@@ -16,6 +16,7 @@ from pghc.lab.lab import Lab
 from tests.helpers.appending import check_nothing_lost
 from tests.helpers.clusters import embedded, near, now
 from tests.helpers.commands import call, output_of
+from tests.helpers.replacing import data_of
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 
@@ -50,10 +51,46 @@ def test_without_a_majority_of_zookeepers_disks_each_way_in_says_so_and_only_a_f
             first_cell()
     assert list(lab.chain(US).hash) == [row.hash]
 
+    backup = data_of(small) / f"old-{AP}-zookeeper"
+    backup.mkdir()
+    topology = small.topology
     output_of(small.directory, "up", "--afresh")
     assert small.owned
+    assert small.topology == topology
+    assert backup.exists(), "it deletes none of the user's files"
     assert lab.chain(US).empty
     assert lab.append(US).zk_id == 1
+
+
+@pytest.mark.exhaustive("it starts a cluster three times")
+def test_an_interrupted_fresh_start_keeps_the_regions_and_the_durability(
+    small: Embedded, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def interrupt(step: str) -> None:
+        if step.startswith("starting ZooKeeper"):
+            raise KeyboardInterrupt
+
+    topology, durable = small.topology, small.status().durable
+    monkeypatch.setenv("PGHC_DURABLE", "0" if durable else "1")  # for a new cluster
+    small.down()
+    with pytest.raises(KeyboardInterrupt):
+        small.up(interrupt, afresh=True)
+    small.down()
+
+    lab = Lab.attach(small.directory)
+    assert (lab.topology, lab.backend.status().durable) == (topology, durable)
+    assert lab.append(US).zk_id == 1
+
+
+@pytest.mark.exhaustive("a further loss")
+def test_up_says_that_a_replaced_primary_may_lack_acknowledged_appends(small: Embedded) -> None:
+    small.lose(f"{EU}-primary")
+    done = call(small.directory, "up")
+    said = " ".join(done.stderr.split())
+    assert done.returncode == 0, said
+    assert f"The primary of {EU} had lost its data" in said
+    assert "Acknowledged writes that had not reached this copy are missing" in said
+    assert "had lost its data" not in call(small.directory, "up").stderr
 
 
 @pytest.mark.exhaustive("it starts a cluster three times")
