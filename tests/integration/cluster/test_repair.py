@@ -82,6 +82,17 @@ def test_an_interrupted_fresh_start_keeps_the_regions_and_the_durability(
     assert lab.append(US).zk_id == 1
 
 
+@pytest.mark.exhaustive("it starts a cluster twice")
+def test_a_fresh_start_after_a_promotion_has_the_first_primaries(tmp_path_factory: pytest.TempPathFactory) -> None:
+    topology = near()
+    regions = tuple(replace(region, replicas=int(region.name == US)) for region in topology.regions)
+    with embedded(tmp_path_factory, "promoted", replace(topology, regions=regions)) as backend:
+        backend.promote(US)
+        lab = Lab.attach(backend.directory, afresh=True)
+        assert lab.view(US).primary() == f"{US}-primary"
+        assert lab.append(US).zk_id == 1
+
+
 @pytest.mark.exhaustive("a further loss")
 def test_up_says_that_a_replaced_primary_may_lack_acknowledged_appends(small: Embedded) -> None:
     small.lose(f"{EU}-primary")

@@ -1,11 +1,15 @@
 """Which losses no repair undoes, and how a server's log appears in an error."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
+from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.embedded.deployment import tail
-from pghc.cluster.lost_data import for_good, is_database
+from pghc.cluster.failover.promotion import TooFarBehind
+from pghc.cluster.lost_data import GONE, LostForGood, for_good, is_database
+from pghc.cluster.repair import repair
 from pghc.cluster.topology_files import load
 
 DATABASES = [node.name for node in load().nodes if is_database(node)]
@@ -29,6 +33,15 @@ def test_one_of_two_zookeeper_servers_is_no_majority():
         load(), regions=load().regions[:2], delays_ms={pair: 1 for pair in load().pairs if "ap-south" not in pair}
     )
     assert for_good(two, ["us-east-zookeeper"])
+
+
+def test_if_all_primaries_are_lost_and_all_replicas_too_far_behind_no_replica_is_overwritten():
+    backend = Mock(Embedded, topology=load(), view=lambda name: Mock(primary=lambda: f"{name}-primary"))
+    backend.lacking.return_value = {region.primary: GONE for region in load().regions}
+    backend.promote.side_effect = TooFarBehind("it lacks entries")
+    with pytest.raises(LostForGood, match=r"no replica has all entries.*--afresh"):
+        repair(backend, print)
+    backend.rebuild.assert_not_called()
 
 
 def test_the_end_of_a_log_keeps_javas_error_and_drops_its_stack_trace():
