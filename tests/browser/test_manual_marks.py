@@ -8,7 +8,8 @@ from contextlib import closing, contextmanager
 import pytest
 from playwright.sync_api import expect
 
-from tests.helpers.teacher import RIGHT, Teacher, formgrader, formgrader_on_hub, submission_of
+from tests.helpers.submissions import exported_points, with_answers
+from tests.helpers.teacher import LESSON, RIGHT, Teacher, formgrader, formgrader_on_hub, submission_of
 from tests.helpers.waiting import until
 
 pytestmark = pytest.mark.timeout(1500)
@@ -240,3 +241,65 @@ def test_a_page_that_did_not_get_the_stored_marks_says_so_and_takes_none(chromiu
         page.goto(marking.address)
         shows(page, "has not sent all marks")
         expect(page.locator(MARK)).not_to_be_editable()
+
+
+def test_an_old_tab_overwrites_no_newer_mark_or_comment(page, marking):
+    newer = {"manual_score": 1, "manual_comment": "Good."}
+    for path in (marking.grade, marking.comment):
+        marking.client.put(path, json=newer).raise_for_status()
+    for field, kind in [(EXTRA, "mark"), (COMMENT, "comment")]:
+        enter(page, field, "2")
+        shows(page, f"Not saved: the {kind} for {QUESTION}. It has been changed elsewhere")
+    assert marking.stored() == BEFORE | newer
+
+
+@pytest.mark.exhaustive("a rare fault")
+def test_try_again_accepts_a_mark_that_was_stored_although_its_reply_was_lost(page, marking):
+    page.route(SAVES, lambda route: (route.fetch(), route.abort()), times=1)
+    press(page, "Full credit")
+    shows(page, "Not saved: the mark")
+    page.get_by_role("button", name="Try again").click()
+    expect(page.get_by_role("alert")).to_be_hidden(timeout=PATIENCE)
+    marking.becomes(manual_score=1)
+
+
+@pytest.mark.exhaustive("loads three pages")
+def test_the_back_button_shows_the_marks_that_are_stored(page, marking):
+    type_into(page, MARK, "0.75")
+    page.keyboard.press("Control+.")
+    page.wait_for_url("**/gradebook/**")
+    page.go_back()
+    expect(page.locator(MARK)).to_have_value("0.75", timeout=PATIENCE)
+
+
+@pytest.mark.exhaustive("loads four pages")
+def test_passing_a_changed_answer_by_key_confirms_its_old_mark_only_if_that_is_typed_again(page, marking, teacher):
+    with closing(sqlite3.connect(teacher.course / "gradebook.db", autocommit=True)) as gradebook:
+        gradebook.execute("update grade set needs_manual_grade = 1 where manual_score is not null")
+        for typed, waiting in [("", 1), ("0.25", 0)]:
+            load(page, marking)
+            expect(page.locator(MARK)).to_contain_class("needs_manual_grade", timeout=PATIENCE)
+            type_into(page, MARK, typed)
+            page.keyboard.press("Control+.")
+            page.wait_for_url("**/gradebook/**")
+            flags = gradebook.execute("select needs_manual_grade from grade where manual_score is not null")
+            assert flags.fetchall() == [(waiting,)]
+
+
+@pytest.mark.exhaustive("marks a submission again")
+def test_a_page_with_an_earlier_answer_gives_no_mark_to_the_new_one(page, marking, teacher):
+    notebook = with_answers(teacher.release, readers=RIGHT)
+    [answer] = [cell for cell in notebook.cells if cell.metadata.get("nbgrader", {}).get("grade_id") == QUESTION]
+    answer.source = "A new answer."
+    teacher.gets_from_hub("ann", "11:00:00", notebook)
+    teacher.make("mark")
+    press(page, "Full credit")
+    shows(page, "This submission has been marked again")
+    assert marking.stored() == BEFORE
+    page.on("dialog", lambda dialog: dialog.accept())
+    load(page, marking)
+    expect(page.get_by_text("A new answer.")).to_be_visible()
+    with page.expect_response(SAVES):
+        press(page, "Resolve")
+    teacher.make("return")
+    assert exported_points(teacher.course, LESSON) == {"ann": 1.25}

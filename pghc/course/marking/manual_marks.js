@@ -1,7 +1,7 @@
 // Saves the marks and comments of Formgrader's page for one submission, and shows each one that is not saved.
 // manual_marks.py puts this script into the page, and judges the numbers.
 {
-  const { $, formgrader } = window;
+  const { $, formgrader, notebookVersion } = window;
   const TIMEOUT_MS = 20_000;
   const AGAIN = "Keep this page open, and then press Try again.";
   const REMEDIES = {
@@ -36,8 +36,18 @@
       this.sent = this.typed();
       view.undelegateEvents().stopListening(); // nbgrader's view now only draws
       for (const field of Object.values(fields)) {
-        field.prop("readOnly", false).on("change", () => this.save());
+        field.prop("readOnly", false).on("change blur", () => this.leave());
+        field.on("input", () => {
+          this.sent = null; // typing the same mark again confirms it for a changed answer
+        });
       }
+    }
+
+    /** nbgrader's keys for the next submission also report a change of a field in which nothing was typed. */
+    leave() {
+      const hasFailed = this.problem && this.requests === 0;
+      if (hasFailed || !isSame(this.typed(), this.sent)) this.save();
+      else finishSaving();
     }
 
     typed() {
@@ -59,8 +69,9 @@
 
     async send(values) {
       const { model, $glyph } = this.view;
+      const shown = { ...model.pick(Object.keys(values)), version: notebookVersion };
       try {
-        model.set(await model.sync("update", model, { attrs: values }));
+        model.set(await model.sync("update", model, { attrs: { ...values, shown } }));
         this.problem = "";
       } catch (reply) {
         this.problem = reply.responseJSON?.refusal ?? REMEDIES[reply.status] ?? NO_ANSWER;
@@ -129,7 +140,8 @@
     });
   }
 
-  $.ajaxSetup({ timeout: TIMEOUT_MS });
+  // After Back, the browser would take the marks from its cache
+  $.ajaxSetup({ timeout: TIMEOUT_MS, cache: false });
   // A field for numbers would drop the comma of "0,5", and change its value under the mouse wheel
   $(".score, .extra-credit").attr({ type: "text", autocomplete: "off" });
   $(".score, .extra-credit, .comment").prop("readOnly", true); // until its stored value has arrived

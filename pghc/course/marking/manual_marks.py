@@ -13,6 +13,8 @@ from typing import Any
 
 from jupyter_server.serverapp import ServerApp
 from jupyter_server.utils import url_path_join
+from nbgrader.api import Comment, Grade, SubmittedNotebook
+from nbgrader.coursedir import CourseDirectory
 from nbgrader.server_extensions.formgrader import load_jupyter_server_extension
 from nbgrader.server_extensions.formgrader.apihandlers import CommentHandler, GradeHandler
 from nbgrader.server_extensions.formgrader.base import BaseApiHandler
@@ -22,6 +24,7 @@ from tornado import web
 _SCRIPT = Path(__file__).with_suffix(".js")
 #: Without "0,5" or "1,000", whose meaning depends on the country, and without "05", which may have lost its point
 _PLAIN_NUMBER = re.compile(r"(0|[1-9][0-9]*)(\.[0-9]+)?|\.[0-9]+")
+_RELOAD = "Copy what you have typed, and reload this page."
 
 
 class _Refused(web.HTTPError):
@@ -42,8 +45,28 @@ def _points(given: object, name: str, most: float = math.inf) -> float | None:
     return float(text)
 
 
+def _version_of(notebook: SubmittedNotebook, course: CourseDirectory) -> str:
+    """A string that changes whenever the notebook is marked again. Empty while its file is missing."""
+    folder = course.format_path(course.autograded_directory, notebook.student.id, notebook.assignment.name)
+    try:
+        return str(Path(folder, f"{notebook.name}.ipynb").stat().st_mtime_ns)
+    except FileNotFoundError:
+        return ""
+
+
 class _SavingHandler(BaseApiHandler):  # type: ignore[misc]  # nbgrader has no types
+    def refuse_outdated_page(self, stored: Grade | Comment, new: dict[str, Any], shown: dict[str, Any] | None) -> None:
+        """``shown`` has the notebook's version and the stored values as the page knows them. A script sends none."""
+        if shown is None:
+            return
+        if shown["version"] != _version_of(stored.notebook, self.coursedir):
+            raise _Refused(f"This submission has been marked again, so its answers may have changed. {_RELOAD}")
+        # The new value may be stored already, if the reply to an earlier attempt was lost
+        if any(getattr(stored, name) not in {shown[name], value} for name, value in new.items()):
+            raise _Refused(f"It has been changed elsewhere, such as in another tab. {_RELOAD}")
+
     def get_json_body(self) -> dict[str, Any]:
+        self.gradebook.db.expire_all()  # the shared session keeps rows, which `make mark` may have changed since
         body = super().get_json_body()
         if not isinstance(body, dict):
             raise _Refused("The request is not a JSON object. Send one with the fields to save.")
@@ -62,15 +85,21 @@ class _SavingHandler(BaseApiHandler):  # type: ignore[misc]  # nbgrader has no t
 class _GradeHandler(_SavingHandler, GradeHandler):  # type: ignore[misc]  # nbgrader has no types
     def get_json_body(self) -> dict[str, Any]:
         body = super().get_json_body()
-        most = self.gradebook.find_grade_by_id(*self.path_args).max_score
-        return {
-            "manual_score": _points(body.get("manual_score"), "a mark", most),
+        grade = self.gradebook.find_grade_by_id(*self.path_args)
+        new = {
+            "manual_score": _points(body.get("manual_score"), "a mark", grade.max_score),
             "extra_credit": _points(body.get("extra_credit"), "extra credit"),
         }
+        self.refuse_outdated_page(grade, new, body.get("shown"))
+        return new
 
 
 class _CommentHandler(_SavingHandler, CommentHandler):  # type: ignore[misc]  # nbgrader has no types
-    pass
+    def get_json_body(self) -> dict[str, Any]:
+        body = super().get_json_body()
+        new = {"manual_comment": body.get("manual_comment")}
+        self.refuse_outdated_page(self.gradebook.find_comment_by_id(*self.path_args), new, body.get("shown"))
+        return new
 
 
 class _PageHandler(SubmissionHandler):  # type: ignore[misc]  # nbgrader has no types
@@ -78,8 +107,11 @@ class _PageHandler(SubmissionHandler):  # type: ignore[misc]  # nbgrader has no 
         self._script = script
 
     def get(self, submission_id: str) -> None:
+        self.gradebook.db.expire_all()  # so that the marks for which the page will ask are read again
         super().get(submission_id)
         if self.get_status() == HTTPStatus.OK:
+            version = _version_of(self.gradebook.find_submission_notebook_by_id(submission_id), self.coursedir)
+            self.write(f'<script>window.notebookVersion = "{version}";</script>')
             self.write(f"<script>{self._script}</script>")  # inline, so that the page never arrives without it
 
 
