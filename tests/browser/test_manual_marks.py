@@ -263,6 +263,20 @@ def test_try_again_accepts_a_mark_that_was_stored_although_its_reply_was_lost(pa
     marking.becomes(manual_score=1)
 
 
+@pytest.mark.exhaustive("a rare race with a slow reply")
+def test_a_correction_waits_for_the_late_reply_to_the_first_mark(page, marking):
+    held = []
+    page.route(SAVES, lambda route: held.append(route), times=1)
+    enter(page, MARK, "0.5")
+    enter(page, MARK, "0.75")
+    until("the request is held", lambda: page.evaluate("true") and bool(held), 60)
+    with page.expect_response(lambda reply: reply.request == held[0].request) as first:
+        held[0].continue_()
+    assert first.value.ok
+    page.wait_for_function("formgrader.grades.some((grade) => grade.get('manual_score') === 0.75)")
+    marking.becomes(manual_score=0.75)
+
+
 @pytest.mark.exhaustive("loads three pages")
 def test_the_back_button_shows_the_marks_that_are_stored(page, marking):
     type_into(page, MARK, "0.75")
