@@ -75,10 +75,8 @@ def start_cluster(backend: Backend, *, afresh: bool = False) -> None:
     try:
         with terminal.steps("starting the cluster") as progress:
             notes = repair(backend, progress, afresh=afresh)
-        for line in (
-            *notes,
-            *getattr(backend, "news", ()),
-        ):  # the news is about the chain of an older version's cluster
+        news = getattr(backend, "news", ())  # about the chain of an older version's cluster
+        for line in (*notes, *news):
             terminal.note(line, style="")
     except BaseException:
         if interrupts.code and not before.running:
