@@ -131,6 +131,7 @@ def lose(
     """Kill a server or a region and delete its data.
 
     This does not heal by itself. `pghc up` replaces what was lost, or `pghc promote` and `pghc rebuild` do so in steps.
+    That needs more than half of ZooKeeper's disks, and one database.
     """
     replacing(open_backend(backend, directory)).lose(name)
     terminal.say(advice.aimed(f"{name} is lost, with its data. `pghc status` shows what to do."))

@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Protocol
 
+from pghc.cluster import lost_data
 from pghc.cluster.faults.injection import Faults
 from pghc.errors import PghcError
 from pghc.lab.runs.crew import Crew
@@ -230,4 +231,6 @@ def schedule(
         spoilt = [e for e in events if {*region.databases, region.zookeeper} & {*e.targets}]
         if region.replicas and all(at + REPLACED < e.at or e.at + e.seconds + REPLACED < at for e in spoilt):
             events.append(Event(at, 0.0, PROMOTE, (region.name,)))
+    # With two regions, no repair brings back a disk of ZooKeeper
+    events = [event for event in events if event.kind != LOSE or not lost_data.for_good(topology, event.targets)]
     return sorted((event for event in events if event.kind not in leave_out), key=lambda event: event.at)

@@ -46,6 +46,12 @@ def test_one_server_is_lost_at_a_time_and_no_other_of_its_region_is_hit_before_i
                 assert not (near and (other.kind == "lose" or hit & {*other.targets}))
 
 
+def test_with_two_regions_databases_lose_their_disks_but_zookeeper_which_needs_both_does_not() -> None:
+    two = replace(load(), regions=load().regions[:2])
+    events = [event for seed in range(100) for event in schedule(seed, two, 60, STEPS)]
+    assert {two.node(event.targets[0]).role for event in events if event.kind == "lose"} == {"primary", "replica"}
+
+
 @given(st.integers(0, 10_000))
 def test_a_replica_is_promoted_while_all_is_well_in_its_region(seed: int) -> None:
     topology = load()
