@@ -11,6 +11,7 @@ client need the extra ``lab``.
 """
 
 import os
+import sys
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -105,8 +106,9 @@ class Lab:
             announce_healing(cluster)
             with progress_line.line("starting the cluster") as tell:
                 with progress_line.with_clock(tell, "starting the cluster") as progress:
-                    repair(cluster, progress, afresh=afresh)
+                    notes = repair(cluster, progress, afresh=afresh)
                 tell(f"the cluster runs: {', '.join(cluster.topology.names)}")
+            sys.stdout.writelines(f"{note}\n" for note in notes)
             report_healed(cluster)
         if isinstance(cluster, Embedded):
             SupervisorClient(cluster.directory).share()

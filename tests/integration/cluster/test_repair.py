@@ -94,7 +94,13 @@ def test_a_fresh_start_after_a_promotion_has_the_first_primaries(tmp_path_factor
 
 
 @pytest.mark.exhaustive("a further loss")
-def test_up_says_that_a_replaced_primary_may_lack_acknowledged_appends(small: Embedded) -> None:
+def test_up_and_a_first_cell_say_that_a_replaced_primary_may_lack_acknowledged_appends(
+    small: Embedded, capsys: pytest.CaptureFixture[str]
+) -> None:
+    small.lose(f"{AP}-primary")
+    Lab.attach(small.directory)
+    assert f"The primary of {AP} had lost its data" in capsys.readouterr().out
+
     small.lose(f"{EU}-primary")
     done = call(small.directory, "up")
     said = " ".join(done.stderr.split())
