@@ -1,4 +1,4 @@
-"""What `pghc up` says when it is interrupted on a running cluster."""
+"""The last line of `pghc up` after an interrupt on a running cluster."""
 
 from unittest.mock import Mock
 
