@@ -56,7 +56,7 @@ def _version_of(notebook: SubmittedNotebook, course: CourseDirectory) -> str:
 
 class _SavingHandler(BaseApiHandler):  # type: ignore[misc]  # nbgrader has no types
     def refuse_outdated_page(self, stored: Grade | Comment, new: dict[str, Any], shown: dict[str, Any] | None) -> None:
-        """``shown`` has the notebook's version and the stored values as the page knows them. A script sends none."""
+        """Compare the version and the values that the page has ``shown`` with the stored ones. A script sends none."""
         if shown is None:
             return
         if shown["version"] != _version_of(stored.notebook, self.coursedir):
