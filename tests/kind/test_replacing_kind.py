@@ -15,6 +15,7 @@ from pghc.app.writers.choosing import new_request_id, open_writer
 from pghc.cluster import lost_data
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests.objects import VOLUMES, pod
+from pghc.cluster.repair import repair
 from pghc.errors import ClusterError, PghcError
 from pghc.lab.runs.chains import begin_chain
 from tests.helpers.appending import Appending, check_nothing_lost
@@ -160,3 +161,19 @@ def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(
     print(f"{region} was rebuilt in {rebuilt - asked:.1f} s; longest pause in {other}: {pause:.1f} s")
     until("every server answers", partial(whole, lossy))
     check_nothing_lost(lossy, [row for _, _, row in clients.acknowledged])
+
+
+@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
+def test_one_repair_replaces_a_lost_primary_and_a_lost_region_and_opens_a_cut_link(lossy: Kind) -> None:
+    first, second, third = lossy.topology.names
+    with open_writer("causal", lossy.view(third)) as writer:
+        rows = [writer.append(new_request_id(), 60)]
+    lossy.lose(lossy.view(first).primary())
+    lossy.lose(second)
+    lossy.set_link(first, third, state="cut")
+    assert len(repair(lossy, print)) == 2, "a note for each replaced primary"
+    until("every server answers", partial(whole, lossy))
+    for name in lossy.topology.names:
+        with open_writer("causal", lossy.view(name)) as writer:
+            rows.append(writer.append(new_request_id(), 60))
+    check_nothing_lost(lossy, rows)
