@@ -128,6 +128,9 @@ def test_no_page_scrolls_sideways_every_picture_is_there_and_no_other_host_is_as
         assert page.evaluate(broken) == [], name
         pictures += page.evaluate("document.images.length")
     assert pictures > len(LESSONS)
+    page.set_viewport_size({"width": 400, "height": 900})
+    page.goto(base + next(name for name in names if "01-causality" in name))
+    assert page.locator(".cell_output img").first.bounding_box()["width"] > 600, "a phone scrolls a figure by itself"
     assert all(url.startswith((base, "data:")) for url in asked), asked
     assert complaints == []
     context.close()
