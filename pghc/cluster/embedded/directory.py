@@ -7,7 +7,7 @@ import secrets
 import signal
 import socket
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -52,6 +52,11 @@ class Cluster:
     def is_established(self) -> bool:
         """Whether a start has ever succeeded. From then on, the cluster keeps its regions and its durability."""
         return self.complete or self.discarded
+
+    @property
+    def regions_with_files(self) -> Sequence[str] | None:
+        """The regions whose files PGHC may delete. None for any, because a failed first start may have had others."""
+        return self.topology.names if self.is_established else None
 
 
 class ClusterDirectory:
@@ -241,7 +246,7 @@ class ClusterDirectory:
             )
         regions = None
         with suppress(ClusterError, BadInput):
-            regions = cluster.topology.names if (cluster := self.cluster()) and cluster.is_established else None
+            regions = cluster.regions_with_files if (cluster := self.cluster()) else None
         try:
             for folder in folders:
                 places.delete_own_files(folder, regions)

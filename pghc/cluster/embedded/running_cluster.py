@@ -131,9 +131,7 @@ class RunningCluster:
                 return
 
     def _delete_data(self) -> None:
-        """Delete the servers' files. Only a failed first start can have left files of other regions."""
-        cluster = self._cluster
-        places.delete_own_files(cluster.data, cluster.topology.names if cluster.is_established else None)
+        places.delete_own_files(self._cluster.data, self._cluster.regions_with_files)
 
     async def _try_cold_start(self, say: Say) -> None:
         deployment = self._deployment
