@@ -111,6 +111,15 @@ def enter(page, field, text):
     page.keyboard.press("Tab")
 
 
+def enter_with_held_request(page, field, text):
+    """Returns the route of the save, which waits until the test continues it."""
+    held = []
+    page.route(SAVES, lambda route: held.append(route), times=1)
+    enter(page, field, text)
+    until("the request is held", lambda: page.evaluate("true") and bool(held), 60)
+    return held[0]
+
+
 def press(page, button):
     page.locator(".nbgrader_cell", has=page.locator(MARK)).get_by_role("button", name=button).click()
 
@@ -206,12 +215,9 @@ def test_a_reload_asks_first_while_a_field_is_being_edited(page, field):
 
 @pytest.mark.exhaustive("a rare race with a slow reply")
 def test_a_late_reply_does_not_change_the_number_that_is_being_typed(page, marking):
-    held = []
-    page.route(SAVES, lambda route: held.append(route), times=1)
-    enter(page, MARK, "0.5")
+    held = enter_with_held_request(page, MARK, "0.5")
     type_into(page, EXTRA, "0.")
-    until("the request is held", lambda: page.evaluate("true") and bool(held), 60)
-    held[0].continue_()
+    held.continue_()
     page.wait_for_function("formgrader.grades.some((grade) => grade.get('manual_score') === 0.5)")
     page.keyboard.type("5")
     page.keyboard.press("Tab")
@@ -265,13 +271,10 @@ def test_try_again_accepts_a_mark_that_was_stored_although_its_reply_was_lost(pa
 
 @pytest.mark.exhaustive("a rare race with a slow reply")
 def test_a_correction_waits_for_the_late_reply_to_the_first_mark(page, marking):
-    held = []
-    page.route(SAVES, lambda route: held.append(route), times=1)
-    enter(page, MARK, "0.5")
+    held = enter_with_held_request(page, MARK, "0.5")
     enter(page, MARK, "0.75")
-    until("the request is held", lambda: page.evaluate("true") and bool(held), 60)
-    with page.expect_response(lambda reply: reply.request == held[0].request) as first:
-        held[0].continue_()
+    with page.expect_response(lambda reply: reply.request == held.request) as first:
+        held.continue_()
     assert first.value.ok
     page.wait_for_function("formgrader.grades.some((grade) => grade.get('manual_score') === 0.75)")
     marking.becomes(manual_score=0.75)

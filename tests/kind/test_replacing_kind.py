@@ -16,7 +16,7 @@ from pghc.cluster import lost_data
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.kubernetes.manifests.objects import VOLUMES, pod
 from pghc.cluster.repair import repair
-from pghc.errors import ClusterError, PghcError
+from pghc.errors import ClusterError
 from pghc.lab.runs.chains import begin_chain
 from tests.helpers.appending import Appending, check_nothing_lost
 from tests.helpers.clusters import now
@@ -35,11 +35,7 @@ def lossy(running_kind: Kind) -> Iterator[Kind]:
 def make_whole(kind: Kind) -> None:
     if kind.status().healthy:
         return
-    with suppress(PghcError):
-        kind.up(print)
-    for region in kind.topology.names:
-        if kind.view(region).primary() in kind.lacking():
-            kind.rebuild(region, print)
+    repair(kind, print)
     until("every server answers", partial(whole, kind))
 
 
