@@ -94,7 +94,7 @@ def _remedy_for(transaction: object) -> str:
     if outcome not in ("committed", "failed", "unknown"):
         return 'Its outcome must be "committed", "failed" or "unknown".'
     if not is_time(invoked) or not (answered is None if outcome == "unknown" else is_time(answered)):
-        return 'Give its times as finite numbers. answered is None if, and only if, the outcome is "unknown".'
+        return 'Give its times as finite numbers. If the outcome is "unknown", answered is None instead of a time.'
     if answered is not None and answered < invoked:
         return "It is answered before it is invoked. Take all times from one clock."
     if final and any(op != "read" for op, _, _ in steps):
