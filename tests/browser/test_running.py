@@ -157,7 +157,7 @@ def test_the_start_page_is_current_and_a_check_counts_until_it_has_judged_anew(p
 
     editor = cell_with(page, "Pretty(verdict)").locator(".cm-content")
     check = editor.inner_text()
-    editor.fill("import os; raise KeyboardInterrupt  # in Pretty(verdict)")
+    editor.fill("raise KeyboardInterrupt  # in Pretty(verdict)")
     interrupted = run(page, "Pretty(verdict)")
     expect(interrupted).to_contain_text("Last time, it passed.")
     expect(interrupted).to_contain_text("If it was importing a package")  # this kernel has not loaded the lab

@@ -22,7 +22,6 @@
   /** In Python code: a long string, a comment, or a definition with its body. Then, the parts that bind a name. */
   const NOT_GLOBAL = /""".*?"""|#[^\n]*|^((?:def|class) \w+)[^\n]*(\n+[ \t)][^\n]*)*/gms;
   const BINDING = /^ *(def|class) \w+|\bimport .*|\bas \w+|^ *for .* in (?=.*:)|^[\w ,()[\]]+ = |^\w+=/gm;
-  const IMPORT = /^(import|from) /m;
   /** As in `pghc.course.copies.lesson_files`. */
   const NO_ANSWER = "YOUR ANSWER HERE";
   /** In the metadata of an output, as in `pghc.lab.notebook.progress_line` and `pghc.course.copies.progress`. */
@@ -173,7 +172,6 @@
 
   /** `pghc.lab.notebook.short_errors` shortens an interrupt, but only once a cell has imported the lab. */
   function shortenEarlyInterrupt(cell) {
-    if (!IMPORT.test(cell.sharedModel.getSource())) return;
     for (const [index, output] of cell.outputs.toJSON().entries()) {
       if (!isInterrupt(output) || output.traceback[0]?.startsWith(STOPPED)) continue;
       const line = `${STOPPED}. If it was importing a package, which may be broken now, restart the kernel.`;
