@@ -187,7 +187,7 @@ def test_try_again_saves_all_that_a_lost_connection_has_held_back(page, marking)
     press(page, "No credit")
     shows(page, "Not saved: the mark")
     page.unroute(SAVES)
-    page.get_by_role("button", name="Try again").click()
+    page.get_by_role("button", name="Try again").click(delay=500)  # a reply may arrive during a person's click
     expect(page.get_by_role("alert")).to_be_hidden(timeout=PATIENCE)
     marking.becomes(manual_score=0, extra_credit=0, manual_comment="Wrong.")
 
@@ -267,6 +267,17 @@ def test_try_again_accepts_a_mark_that_was_stored_although_its_reply_was_lost(pa
     page.get_by_role("button", name="Try again").click()
     expect(page.get_by_role("alert")).to_be_hidden(timeout=PATIENCE)
     marking.becomes(manual_score=1)
+
+
+@pytest.mark.exhaustive("a rare fault")
+@pytest.mark.parametrize(("field", "stored"), [(MARK, {"manual_score": 0.75}), (COMMENT, {"manual_comment": "0.75"})])
+def test_a_pages_own_save_whose_reply_was_lost_does_not_make_it_outdated(page, marking, field, stored):
+    page.route(SAVES, lambda route: (route.fetch(), route.abort()), times=1)
+    enter(page, field, "0.5")
+    shows(page, "Formgrader has not answered")
+    enter(page, field, "0.75")
+    marking.becomes(**stored)
+    expect(page.get_by_role("alert")).to_be_hidden(timeout=PATIENCE)
 
 
 @pytest.mark.exhaustive("a rare race with a slow reply")

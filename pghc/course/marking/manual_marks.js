@@ -17,6 +17,12 @@
   const bar = $('<div id="not-saved" role="alert" class="alert alert-danger" hidden>')
     .css({ position: "fixed", inset: "auto 0 0", margin: 0, zIndex: 1040, fontSize: "16px", overflowWrap: "anywhere" })
     .appendTo("body");
+  const again = $('<button class="btn btn-danger pull-right">Try again</button>')
+    .on("mousedown", (event) => event.preventDefault()) // leaving a field would save it, and move this button
+    .on("click", () => {
+      for (const entry of entries) if (entry.problem) entry.save();
+    })
+    .appendTo(bar);
   $("body").css("padding-bottom", "120px"); // so that the bar does not cover the last field
   // Requests go out one at a time, so that an older value cannot overtake a newer one
   let queue = Promise.resolve();
@@ -28,6 +34,8 @@
   class Entry {
     requests = 0;
     problem = "";
+    /** The values of the saves that have failed since the last good one. Any of them may be stored. */
+    unconfirmed = [];
 
     constructor(view, kind, fields) {
       this.view = view;
@@ -69,11 +77,13 @@
 
     async send(values) {
       const { model, $glyph } = this.view;
-      const shown = { ...model.pick(Object.keys(values)), version: notebookVersion };
+      const shown = { ...model.pick(Object.keys(values)), version: notebookVersion, unconfirmed: this.unconfirmed };
       try {
         model.set(await model.sync("update", model, { attrs: { ...values, shown } }));
         this.problem = "";
+        this.unconfirmed = [];
       } catch (reply) {
+        if (!reply.responseJSON?.refusal) this.unconfirmed.push(values);
         this.problem = reply.responseJSON?.refusal ?? REMEDIES[reply.status] ?? NO_ANSWER;
       }
       this.requests -= 1;
@@ -99,13 +109,10 @@
         .text(` ${entry.problem}`)
         .prepend($("<b>").text(`Not saved: ${entry.name}.`)),
     );
-    const again = $('<button class="btn btn-danger pull-right">Try again</button>').on("click", () => {
-      for (const entry of failed) entry.save();
-    });
-    bar.empty();
-    if (failed.length > 0) bar.append(again, lines);
-    if (isIncomplete) bar.append($("<p>").text(INCOMPLETE));
-    bar.prop("hidden", bar.is(":empty"));
+    if (isIncomplete) lines.push($("<p>").text(INCOMPLETE));
+    again.toggle(failed.length > 0);
+    bar.children("p").remove();
+    bar.append(lines).prop("hidden", lines.length === 0);
   }
 
   /** Links and nbgrader's keys wait for this event before they leave the page. After a failure, the page stays. */

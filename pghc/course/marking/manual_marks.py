@@ -7,6 +7,7 @@ one. Here the server alone judges a number, and ``manual_marks.js`` shows its an
 
 import math
 import re
+from contextlib import suppress
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -54,17 +55,32 @@ def _version_of(notebook: SubmittedNotebook, course: CourseDirectory) -> str:
         return ""
 
 
-class _SavingHandler(BaseApiHandler):  # type: ignore[misc]  # nbgrader has no types
-    def refuse_outdated_page(self, stored: Grade | Comment, new: dict[str, Any], shown: dict[str, Any] | None) -> None:
-        """Compare the version and the values that the page has ``shown`` with the stored ones. A script sends none."""
-        if shown is None:
-            return
-        if shown["version"] != _version_of(stored.notebook, self.coursedir):
-            raise _Refused(f"This submission has been marked again, so its answers may have changed. {_RELOAD}")
-        # The new value may be stored already, if the reply to an earlier attempt was lost
-        if any(getattr(stored, name) not in {shown[name], value} for name, value in new.items()):
-            raise _Refused(f"It has been changed elsewhere, such as in another tab. {_RELOAD}")
+def _values_for(stored: Grade | Comment, typed: dict[str, Any]) -> dict[str, Any]:
+    """The typed fields of a mark or a comment, as the gradebook stores them."""
+    if isinstance(stored, Comment):
+        return {"manual_comment": typed.get("manual_comment")}
+    return {
+        "manual_score": _points(typed.get("manual_score"), "a mark", stored.max_score),
+        "extra_credit": _points(typed.get("extra_credit"), "extra credit"),
+    }
 
+
+def _refuse_outdated_page(stored: Grade | Comment, body: dict[str, Any], course: CourseDirectory) -> None:
+    """Refuse to replace a value that the page has neither shown nor sent. A script does not say what it has shown."""
+    if (shown := body.get("shown")) is None:
+        return
+    if shown["version"] != _version_of(stored.notebook, course):
+        raise _Refused(f"This submission has been marked again, so its answers may have changed. {_RELOAD}")
+    new = _values_for(stored, body)
+    known = [shown, new]
+    for typed in shown["unconfirmed"]:
+        with suppress(_Refused):  # then it was not stored
+            known.append(_values_for(stored, typed))
+    if any(getattr(stored, name) not in [values[name] for values in known] for name in new):
+        raise _Refused(f"It has been changed elsewhere, such as in another tab. {_RELOAD}")
+
+
+class _SavingHandler(BaseApiHandler):  # type: ignore[misc]  # nbgrader has no types
     def get_json_body(self) -> dict[str, Any]:
         self.gradebook.db.expire_all()  # the shared session keeps rows, which `make mark` may have changed since
         body = super().get_json_body()
@@ -86,20 +102,16 @@ class _GradeHandler(_SavingHandler, GradeHandler):  # type: ignore[misc]  # nbgr
     def get_json_body(self) -> dict[str, Any]:
         body = super().get_json_body()
         grade = self.gradebook.find_grade_by_id(*self.path_args)
-        new = {
-            "manual_score": _points(body.get("manual_score"), "a mark", grade.max_score),
-            "extra_credit": _points(body.get("extra_credit"), "extra credit"),
-        }
-        self.refuse_outdated_page(grade, new, body.get("shown"))
-        return new
+        _refuse_outdated_page(grade, body, self.coursedir)
+        return _values_for(grade, body)
 
 
 class _CommentHandler(_SavingHandler, CommentHandler):  # type: ignore[misc]  # nbgrader has no types
     def get_json_body(self) -> dict[str, Any]:
         body = super().get_json_body()
-        new = {"manual_comment": body.get("manual_comment")}
-        self.refuse_outdated_page(self.gradebook.find_comment_by_id(*self.path_args), new, body.get("shown"))
-        return new
+        comment = self.gradebook.find_comment_by_id(*self.path_args)
+        _refuse_outdated_page(comment, body, self.coursedir)
+        return _values_for(comment, body)
 
 
 class _PageHandler(SubmissionHandler):  # type: ignore[misc]  # nbgrader has no types
