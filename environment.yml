@@ -1,5 +1,5 @@
 # What a student needs for the lessons: conda env create -f environment.yml, then conda activate pghc, then make lab
-# No kubectl: conda-forge lacks it for Intel Macs and Linux on Arm. `make kind` fetches it and kind, or says where to get them.
+# No kubectl, whose version must fit the cluster's. `make kind` fetches it and kind, or says where to get them.
 name: pghc
 channels:
   - conda-forge

@@ -23,7 +23,7 @@ users_kubectl() { # the first on PATH that is not the link of a cluster, or noth
   done < <(type -ap kubectl || true)
 }
 
-# conda-forge has no kubectl for Linux on Arm, but a node image has one. It is kept only if it runs on this machine
+# conda-forge may lack this version of kubectl for a machine, but a node image has it. It is kept only if it runs here
 copy_kubectl() { # copy_kubectl NODE_IMAGE FILE
   local copy=$work/tmp/kubectl
   step "taking kubectl from the node image"

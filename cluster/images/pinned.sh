@@ -1,7 +1,7 @@
 # The images that come from a registry, and the local ones that serve in their place. up.sh and builder.sh source it.
 # shellcheck shell=bash disable=SC2034  # used where it is sourced
 
-# 1.34, because conda-forge has no later kubectl, and no later Kubernetes for the image below, on which the lab is tested.
+# Kubernetes 1.34 is the newest version on which the lab is tested.
 # The digest is the one that kind's release 0.33 names
 stock=kindest/node:v1.34.11@sha256:44e222ee2132dab25ff87301682f89eb82c7880ea3a1bf543bfe9708fd08d67d
 # The image of node-image/build.sh

@@ -11,13 +11,13 @@ root=$(cd "$here/../.." && pwd)
 cache=$PGHC_CACHE/node-image
 bin=$cache/bin
 
-# The newest Kubernetes of conda-forge
+# The newest Kubernetes on which the lab is tested
 kubernetes=1.34.3
 # The tags that kubeadm 1.34 asks for. modules/ locks the code of etcd and CoreDNS
 etcd=3.6.5-0
 coredns=v1.12.1
 pause=3.10
-node_files=sigs.k8s.io/kind@v0.33.0 # the Go module with the entry point and the systemd units of a node
+node_files=sigs.k8s.io/kind@v0.34.0 # the Go module with the entry point and the systemd units of a node
 debian=trixie
 image=kindest/node:v$kubernetes-debian
 

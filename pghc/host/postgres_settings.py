@@ -1,7 +1,7 @@
 """The settings of every Postgres that we start: the lab's servers, and the scratch server of explore."""
 
-#: The major version of every new server. conda-forge has no later one, and the volumes of an existing kind cluster
-#: cannot start with another.
+#: The major version of every new server. It is the newest on which the lab is tested. The volumes of an existing kind
+#: cluster cannot start with another.
 POSTGRES_VERSION = 18
 
 #: The superuser.
