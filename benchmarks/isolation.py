@@ -12,6 +12,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Hashable
 from contextlib import suppress
+from functools import partial
 from random import Random
 from typing import Any
 
@@ -47,6 +48,15 @@ def compare_and_set(chance: Random, _: int, read: Callable[[Hashable], Any]) -> 
     reads: Steps = [("read", "x", read("x"))]
     writes: Steps = [("write", "x", chance.randrange(5))]
     return chance.choice([reads, writes, reads + writes])
+
+
+def blind_writes(chance: Random, n: int, read: Callable[[Hashable], Any], keys: int = 10) -> Steps:
+    """Four steps, and no transaction reads a key that it writes."""
+    return [chance.choice([("read", key, read(key)), ("write", key, n)]) for key in chance.sample(range(keys), 4)]
+
+
+def lock(_chance: Random, _: int, read: Callable[[Hashable], Any]) -> Steps:
+    return [("read", "lock", read("lock")), ("write", "lock", "free" if read("lock") == "taken" else "taken")]
 
 
 def simulated(
@@ -86,6 +96,19 @@ def simulated(
     return found
 
 
+def committed(work: Work, size: int) -> list[Transaction]:
+    """The first transactions that have committed at snapshot isolation, without the many that have failed."""
+    return [each for each in simulated(work, 5 * size, snapshots=True) if each.outcome == "committed"][:size]
+
+
+def with_write_skew(history: list[Transaction]) -> list[Transaction]:
+    """The history with a write skew on two other keys at its end, so that the weaker levels are searched, too."""
+    end = max(each.answered or each.invoked for each in history) + 1
+    one: Any = [("read", "a", None), ("read", "b", None), ("write", "a", 1)]
+    other: Any = [("read", "a", None), ("read", "b", None), ("write", "b", 1)]
+    return [*history, Transaction("Alice", one, end, end + 1), Transaction("Bob", other, end, end + 1)]
+
+
 def one_read(size: int) -> list[Transaction]:
     """One transaction appends so many values, and another reads them all."""
     appends: Any = [("append", "log", n) for n in range(size)]
@@ -107,6 +130,17 @@ CASES: dict[str, Callable[[int], tuple[Any, ...]]] = {
     "write skew": lambda size: (simulated(read_modify_write, size, snapshots=True), "transactions"),
     "bank with repeated balances": lambda size: (simulated(bank, size), "transactions"),
     "compare-and-set with 5 % timeouts": lambda size: (simulated(compare_and_set, size, timeouts=0.05), "transactions"),
+    "lock, and one write skew": lambda size: (with_write_skew(simulated(lock, size - 2)), "transactions"),
+    "bank without stamps, and one write skew": lambda size: (
+        with_write_skew(simulated(bank, size - 2)),
+        "transactions",
+    ),
+    "blind writes": lambda size: (simulated(blind_writes, size), "transactions"),
+    "blind writes with snapshots, 10 keys": lambda size: (committed(blind_writes, size), "transactions"),
+    "blind writes with snapshots, 1,000 keys": lambda size: (
+        committed(partial(blind_writes, keys=1000), size),
+        "transactions",
+    ),
     "register of five values": lambda size: (register(size), "register"),
     "one read of a list, 20 times as long": lambda size: (one_read(20 * size - 1), "transactions"),
     "one read of a set that was not empty, 20 times as long": lambda size: (

@@ -10,6 +10,7 @@ import psycopg
 from kazoo.client import TransactionRequest
 from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
 from kazoo.handlers.utils import AsyncResult
+from kazoo.protocol.states import ZnodeStat
 from psycopg.pq import TransactionStatus
 
 from pghc.core import NotCommitted
@@ -55,7 +56,21 @@ def why_not_written(result: object, write: str) -> str:
     parts = result if isinstance(result, list | tuple) else [result]
     if errors := [type(each).__name__ for each in parts if isinstance(each, BaseException)]:
         raise BadInput(f"{write} has returned {', '.join(errors[:3])}, so its outcome is unknown", _SAY_IT)
-    return "its function returned False" if said(result) is False else ""
+    if said(result) is False:
+        return "its function returned False"
+    if result is None or said(result) or _is_from_kazoo(result):
+        return ""
+    raise BadInput(f"{write} has returned {result!r:.100}, which does not tell its outcome", _SAY_IT)
+
+
+def _is_from_kazoo(result: object) -> bool:
+    """Whether it is a znode's stat or path, both, or the list of a transaction's answers. True is that of a delete."""
+    match result:
+        case ZnodeStat() | (str(), ZnodeStat()):
+            return True
+        case list([_, *_]):
+            return all(each is True or _is_from_kazoo(each) for each in result)
+    return isinstance(result, str) and result.startswith("/")
 
 
 def _check_cursor(cursor: psycopg.Cursor[Any], write: str) -> None:
@@ -95,6 +110,6 @@ def _only_column(row: Any) -> Any:
     if not is_row(row):
         return frozen(row)
     if len(row) != 1:
-        remedy = "Select only the column of values. For several keys, use `History.transaction`."
+        remedy = "Select only the column of values. For several keys, record transactions in a `History()`."
         raise BadInput(f"a read has returned rows of {len(row)} columns", remedy)
     return frozen(row[0])

@@ -2,15 +2,15 @@
 
 from __future__ import annotations  # networkx's graphs are generic only in its stubs
 
-from collections.abc import Iterable, Mapping
+import gc
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, Literal, overload
 
 lazy import networkx as nx
 lazy import pandas as pd
 
-from pghc.host.wording import capitalized
 from pghc.lab.consistency.checker import promises_of
-from pghc.lab.consistency.lists_and_sets import GUARANTEES
 from pghc.lab.consistency.operations import Kind, Operation, Value
 from pghc.lab.consistency.verdict import Promises
 from pghc.lab.isolation.checker import levels_of
@@ -49,9 +49,22 @@ def decide(
     flight. The limits are 50,000 operations, and 25 million values in all reads together. Transactions may have a
     million steps together, and there may be 500,000 of them, including failed ones.
     """
-    if kind == "transactions":
-        return Isolation(**vars(levels_of(operations, initial)))
-    return Kept(**vars(promises_of(operations, kind, initial)))
+    with _without_garbage_collection():
+        if kind == "transactions":
+            return Isolation(**vars(levels_of(operations, initial)))
+        return Kept(**vars(promises_of(operations, kind, initial)))
+
+
+@contextmanager
+def _without_garbage_collection() -> Iterator[None]:
+    """A long history makes millions of objects that all stay in use, and each collection would scan them again."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 class Isolation(Levels):
@@ -63,8 +76,8 @@ class Isolation(Levels):
     with the index 7.
 
     The verdict is on this history, and not on the server's setting. Below the first level, a read may be
-    arbitrarily old. No level is unknown if each key is read before it is written, and never gets a value twice. A
-    repeated value can also hide an anomaly, so give a balance a stamp that is new in each write: ``(balance, stamp)``.
+    arbitrarily old. A value that a key gets twice can leave a level unknown, or hide an anomaly. So give a balance a
+    stamp that is new in each write: ``(balance, stamp)``. ``doubt``: why no level counts as kept, as after an outage.
     """
 
     @needs_lab("Isolation.table")
@@ -77,8 +90,9 @@ class Isolation(Levels):
         """The dependencies between the transactions, which are numbered as in `table`. A cycle is a violation.
 
         An edge's key says why its source must come first: "wr" (the target has read its write), "ww" (the target has
-        replaced its write), "rw" (the source has missed the target's write), "process", and on request "real time".
-        Its attribute ``item`` is the key that was read or written. A value with several possible writers gives no edge.
+        replaced its write), "rw" (the source has missed the target's write), "process", "final" (the target is a
+        final read), and on request "real time". Its attribute ``item`` is the key that was read or written. A value
+        with several possible writers gives no edge. Of the derived and final edges, it has those of `why_no_more`.
         """
         return exports.graph(self, with_real_time=real_time)
 
@@ -99,7 +113,7 @@ class Kept(Promises):
     ``operations``: ordered by invocation. ``broken``: a contradiction for each promise that was not kept. ``bound``:
     how often each session guarantee applied. If this is 0, the guarantee was kept trivially. ``unknown``: the models
     for which the search gave up. ``failures``: the errors that a `History` has recorded. ``lost_writes``: the
-    operations that a final read lacks.
+    operations that a final read lacks. ``doubt``: why no model counts as kept, as after an outage.
 
     Each write is judged as unconditional, so "linearizable" says nothing about a compare-and-set or about isolation.
     """
@@ -117,33 +131,23 @@ class Kept(Promises):
         """The dependencies between the operations, which are numbered as in `table`. A cycle is a violation.
 
         An edge's key says why its source must come first: "process", "wr" (the read shows the write), "rw" (the read
-        lacks the write), "ww" (reads show the writes in this order), and on request "real time". Many edges that
-        follow from others are left out, as are those of a read whose value was written several times or never.
+        lacks the write), "ww" (reads show the writes in this order), "final" (the target is a final read), and on
+        request "real time". Many edges that follow from others are left out, as are those of a read whose value was
+        written several times or never.
         """
         return graph(self, with_real_time=real_time)
 
     @needs_lab("Kept.plot")
     def plot(self) -> Plot:
         """The history as a figure. A long one is cut down to the operations of `why_no_more`."""
-        return calls({f"The {self.kind}": self}, self._heading())
+        if self.doubt and not self.why_no_more:
+            return self.timeline()
+        return calls({f"The {self.kind}": self}, self.heading)
 
     @needs_lab("Kept.timeline")
     def timeline(self) -> Plot:
-        """The whole history in real time, with marks for failed, unanswered and lost calls.
+        """The whole history in real time, with marks for failed, unknown and lost calls.
 
         It shades the faults and holds that this program had open while a `History` recorded. It shows 100 processes.
         """
-        return timelines.of_operations(self, self._heading())
-
-    def _heading(self) -> str:
-        if self.lost:
-            return capitalized(self.summary)
-        why = self.why_no_more
-        if why is None:
-            return (
-                "It is unknown whether the history is linearizable" if self.unknown else "The history is linearizable"
-            )
-        for guarantee, contradiction in self.broken.items():
-            if guarantee in GUARANTEES and set(contradiction.operations) == set(why.operations):
-                return f"The history is not {why.promise}: it breaks “{guarantee}”"
-        return f"The history is not {why.promise}" + (f": {why.anomaly}" if why.anomaly else "")
+        return timelines.of_operations(self)

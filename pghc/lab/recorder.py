@@ -2,36 +2,45 @@
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
-from typing import Any, Literal
+from typing import Any, Literal, overload
 
 from pghc.cluster.faults import recent
 from pghc.errors import BadInput
 from pghc.lab.call_results import first_line, is_refusal, values_of, why_not_written
 from pghc.lab.consistency import operations as limits
-from pghc.lab.consistency.checker import with_final_reads
-from pghc.lab.consistency.final_reads import check_finals
-from pghc.lab.consistency.operations import WRITE, Kind, Op, Operation, Value, check_object, history_is_full, remedy_for
+from pghc.lab.consistency.final_reads import NO_FINAL_READ, check_finals
+from pghc.lab.consistency.operations import (
+    WRITE,
+    FinalRead,
+    Kind,
+    Operation,
+    Value,
+    check_object,
+    history_is_full,
+    remedy_for,
+)
 from pghc.lab.consistency.verdict import Failure
-from pghc.lab.isolation.open_transactions import OpenTransaction, Transactions
 from pghc.lab.isolation.refusals import checked_initial
 from pghc.lab.isolation.transactions import Transaction
 from pghc.lab.kept import Isolation, Kept, decide
+from pghc.lab.open_transactions import OpenTransaction, Transactions
 from pghc.lab.transient_errors import is_transient
 
 
-class History:
+class History(ABC):
     """Your own transactions, or your reads and writes of one "list", "set" or "register". Many threads may record::
 
-        history = History(initial={"n": 0})
+        history = History(initial={"n": 0})  # a TransactionHistory
         with history.transaction("Alice") as t, t.around(connection.transaction()):
             n = t.read("n", connection.execute("select n from counter").fetchone()[0])
             connection.execute("update counter set n = %s", [t.write("n", n + 1)])
         history.decide()
 
-        history = History("set")
+        history = History("set")  # an ObjectHistory
         history.write("Alice", 7, lambda: db["us-east"].execute("insert into seat values (7)"))
         history.read("Bob", lambda: db["eu-west"].execute("select id from seat"))
         history.decide()
@@ -46,45 +55,95 @@ class History:
     its last attempt decides.
     """
 
-    def __init__(self, kind: Kind | Literal["transactions"] = "transactions", *, initial: Any = None) -> None:
-        if kind == "transactions":
-            initial = checked_initial(initial)
-        else:
-            check_object(kind, initial)
+    @overload
+    def __new__(
+        cls, kind: Literal["transactions"] = "transactions", *, initial: Mapping[Any, Any] | None = None
+    ) -> TransactionHistory: ...
+    @overload
+    def __new__(cls, kind: Kind, *, initial: Value | None = None) -> ObjectHistory: ...
+    def __new__(cls, kind: Kind | Literal["transactions"] = "transactions", *, initial: Any = None) -> History:  # noqa: PYI034  # it chooses a subclass
+        recorder = TransactionHistory if kind == "transactions" else ObjectHistory
+        return object.__new__(recorder if cls is History else cls)
+
+    @abstractmethod
+    def decide(self) -> Isolation | Kept:
+        """`pghc.decide` on all calls so far: an `Isolation` for transactions, and else a `Kept`.
+
+        The verdict is unknown if no write was acknowledged, or no read has succeeded, or none of the final reads that
+        were tried. Raises `BadInput` if no call has failed, and yet the history has only reads or only writes.
+        """
+
+    def fault(self, name: str) -> AbstractContextManager[None]:
+        """A ``with`` block for a fault of your own, such as a paused client, which the timeline shades and names."""
+        return recent.noting(str(name))
+
+
+class TransactionHistory(History):
+    """What ``History()`` gives: a record of transactions over many keys."""
+
+    def __init__(
+        self, kind: Literal["transactions"] = "transactions", *, initial: Mapping[Any, Any] | None = None
+    ) -> None:
         self.kind = kind
-        self.initial = initial
+        self.initial = checked_initial(initial)
         self._transactions = Transactions()
-        self._lock = threading.Lock()
-        self._records: list[Operation | Failure] = []
-        self._finals: list[Operation] = []
-        self._operations = self._values = 0  # those that are judged, or are in flight
 
     def transaction(self, process: str, *, final: bool = False) -> AbstractContextManager[OpenTransaction]:
         """A ``with`` block for one attempt at a transaction. It gives an `OpenTransaction`, which you tell each step.
 
         An error that a fault can cause only ends the block, and so does kazoo's ``BadVersionError``. After a misuse,
-        the history gives no verdict. ``final``: as for `read`. Such a transaction reads every key that was changed.
+        the history gives no verdict. ``final``: as for `ObjectHistory.read`. Such a transaction reads every key that
+        was changed.
         """
-        if self.kind != "transactions":
-            raise BadInput(f"the history of a {self.kind} has no transactions", "Use `History(initial={...})`.")
         return self._transactions.transaction(process, final=final)
+
+    @property
+    def transactions(self) -> list[Transaction]:
+        """All transactions so far, including failed ones. One that is in flight has an unknown outcome."""
+        return self._transactions.snapshot()
+
+    def decide(self) -> Isolation:
+        """Which isolation levels the transactions so far have kept. `History.decide` says when that is unknown."""
+        transactions = self.transactions
+        committed = [each for each in transactions if each.outcome == "committed"]
+        ops = {step.op for each in committed for step in each.steps}
+        doubt = _doubt(ops, has_failures=len(committed) < len(transactions))
+        verdict = decide(transactions, "transactions", initial=self.initial)
+        verdict = replace(verdict, faults=_faults_during(transactions, transactions))
+        return verdict.in_doubt(doubt) if doubt else verdict
+
+    def __repr__(self) -> str:
+        return f"<History: {len(self._transactions):,} transactions>"
+
+
+class ObjectHistory(History):
+    """What ``History("set")`` gives: a record of single reads and writes of one "list", "set" or "register"."""
+
+    def __init__(self, kind: Kind, *, initial: Value | None = None) -> None:
+        check_object(kind, initial)
+        self.kind = kind
+        self.initial = initial
+        self._lock = threading.Lock()
+        self._records: list[Operation | Failure] = []
+        self._operations = self._values = self._finals = 0  # the limits count only what is judged, or is in flight
 
     def write(self, process: str, value: Value, call: Callable[[], object]) -> bool | None:
         """Time ``call()``, which commits one write of ``value``. True if it did, False if it failed, None if unknown.
 
-        If ``call`` returns, the write is done, unless the result is False, or a cursor whose ``rowcount`` is 0. It has
-        also failed if the server or the writer has refused it. After a timeout or a lost connection, it may have
-        happened, or may still happen. A closed cursor, several results, an unfinished call and a returned error raise
-        `BadInput`, and the write then counts as unknown.
+        The write is done if ``call`` returns True, None, psycopg's cursor with a changed row, or an answer of kazoo. It
+        has failed after False, after a cursor whose ``rowcount`` is 0, and if the server or the writer has refused it.
+        After a timeout or a lost connection, it may have happened, or may still happen. Any other result raises
+        `BadInput`, and the write then counts as unknown. So do a closed cursor and one with several results.
 
-        The write is judged as unconditional. To judge its condition, as of a compare-and-set, use `transaction`.
+        The write is judged as unconditional. To judge its condition, as of a compare-and-set, record transactions.
         """
-        place, operation = self._begin(process, WRITE[self._object], (value,), call)
+        place, operation = self._begin(Operation(process, WRITE[self.kind], (value,), 0, 0), call)
         try:
             result = call()
         except Exception as error:
             return self._end_with(error, place, operation)
         answered = operation._replace(answered=time.monotonic_ns())
+        self._store(place, Failure(operation, "unknown", "its result is unclear", answered.answered))
         failure = why_not_written(result, f"the write of {value!r} by {process}")
         self._store(place, Failure(answered, "failed", failure) if failure else answered)
         return not failure
@@ -99,10 +158,11 @@ class History:
         ended, and replication has settled. An acknowledged write that the read lacks then counts as lost.
         """
         if final:
-            check_finals(len(self._finals) + 1)
-        place, operation = self._begin(process, "read", (), call)
+            check_finals(self._finals + 1)
+        record = FinalRead if final else Operation
+        place, operation = self._begin(record(process, "read", (), 0, 0), call)
         try:
-            values = values_of(call(), self._object)
+            values = values_of(call(), self.kind)
             answered = self._checked(operation._replace(values=values, answered=time.monotonic_ns()))
             self._count_values(values)
         except Exception as error:
@@ -110,7 +170,7 @@ class History:
             return None
         self._store(place, answered)
         if final:
-            self._finals.append(answered)
+            self._finals += 1
         return values
 
     @property
@@ -118,67 +178,42 @@ class History:
         """All that `decide` judges of one object: the answered reads, and the writes that may have happened."""
         return _judged(self._snapshot())
 
-    @property
-    def transactions(self) -> list[Transaction]:
-        """All transactions so far, including failed ones. One that is in flight has an unknown outcome."""
-        return self._transactions.snapshot()
-
-    def decide(self) -> Any:
-        """`pghc.decide` on all calls so far: an `Isolation` for transactions, and else a `Kept`.
-
-        Raises `BadInput` if there is no read or no write to judge.
-        """
-        return self._decide_transactions() if self.kind == "transactions" else self._decide_object()
-
-    def __repr__(self) -> str:
-        if self.kind == "transactions":
-            return f"<History: {len(self._transactions):,} transactions>"
-        return f"<History of a {self.kind}: {len(self._records):,} operations>"
-
-    @property
-    def _object(self) -> Kind:
-        if self.kind == "transactions":
-            remedy = 'Use its method `transaction`, or name the kind of your object, as in `History("set")`.'
-            raise BadInput("this history has transactions, and no single reads and writes", remedy)
-        return self.kind
-
-    def _decide_transactions(self) -> Isolation:
-        transactions = self.transactions
-        steps = {step.op for each in transactions if each.outcome == "committed" for step in each.steps}
-        errors = [each.error for each in transactions if each.error]
-        if "read" not in steps or steps == {"read"}:
-            lacking = "write" if steps == {"read"} else "read"
-            cause = f", and {len(errors):,} transactions have not, the first with “{errors[0]}”" if errors else ""
-            raise BadInput(f"no {lacking} has committed{cause}", "Tell both the reads and the writes.")
-        verdict = decide(transactions, "transactions", initial=self.initial)
-        return replace(verdict, faults=_faults_during(transactions))
-
-    def _decide_object(self) -> Kept:
-        finals = self._finals.copy()
+    def decide(self) -> Kept:
+        """Which consistency models the calls so far have kept. `History.decide` says when that is unknown."""
         records = self._snapshot()
         operations = _judged(records)
         failures = tuple(each for each in records if isinstance(each, Failure))
-        for op in ("read", WRITE[self._object]):
-            if not any(each.op == op for each in operations):
-                errors = [each.error for each in failures if each.operation.op == op]
-                cause = f", because each has failed, the first with “{errors[0]}”" if errors else ""
-                raise BadInput(f"the history has no {op} to judge{cause}", "Record both reads and writes.")
-        kept = with_final_reads(decide(operations, self._object, initial=self.initial), finals)
-        faults = _faults_during([*operations, *(each.operation for each in failures)])
-        return replace(kept, failures=failures, faults=faults)
+        committed = [each for each in records if isinstance(each, Operation)]
+        doubt = _doubt({each.op for each in committed}, has_failures=bool(failures))
+        if operations:
+            kept = decide(operations, self.kind, initial=self.initial)
+        else:
+            kept = Kept((), {}, {}, kind=self.kind, initial=self.initial)
+        calls = [*committed, *(each.operation for each in failures)]
+        kept = replace(kept, failures=failures, faults=_faults_during(calls, failures))
+        if doubt:
+            return kept.in_doubt(doubt)
+        if kept.loss is None and any(isinstance(each, FinalRead) for each in calls):
+            return kept.in_doubt(NO_FINAL_READ)
+        return kept
 
-    def _begin(self, process: str, op: Op, values: tuple[Value, ...], call: object) -> tuple[int, Operation]:
+    def __repr__(self) -> str:
+        return f"<History of a {self.kind}: {len(self._records):,} operations>"
+
+    def _begin(self, request: Operation, call: object) -> tuple[int, Operation]:
         """Record the request at once, because a read may show a write that is still in flight."""
-        self._checked(Operation(process, op, values, 0, 0))
+        self._checked(request)
         if not callable(call):
-            what = f"the {op} of {process} was not recorded, because it had ended before it could be timed"
+            what = (
+                f"the {request.op} of {request.process} was not recorded, because it had ended before it could be timed"
+            )
             raise BadInput(what, "Pass a function, such as `lambda: connection.execute(...)`.")
         with self._lock:
             if self._operations >= limits.MOST_OPERATIONS:
                 raise history_is_full(limits.MOST_OPERATIONS, "operations")
             self._operations += 1
-            operation = Operation(process, op, values, time.monotonic_ns(), None)
-            self._records.append(Failure(operation, "no answer", ""))
+            operation = request._replace(invoked=time.monotonic_ns(), answered=None)
+            self._records.append(Failure(operation, "unknown", ""))
             return len(self._records) - 1, operation
 
     def _count_values(self, values: Sequence[Value]) -> None:
@@ -194,13 +229,13 @@ class History:
         if has_failed:
             self._store(place, Failure(operation._replace(answered=time.monotonic_ns()), "failed", first_line(error)))
         else:
-            self._store(place, Failure(operation, "no answer", first_line(error)))
+            self._store(place, Failure(operation, "unknown", first_line(error), time.monotonic_ns()))
         if not is_transient(error):
             raise error
         return False if has_failed else None
 
     def _checked(self, operation: Operation) -> Operation:
-        if remedy := remedy_for(operation, self._object):
+        if remedy := remedy_for(operation, self.kind):
             what = f"the {operation.op} of {operation.process!r} with the values {operation.values!r:.100}"
             raise BadInput(f"{what} cannot be judged", remedy)
         return operation
@@ -221,10 +256,25 @@ def _judged(records: Iterable[Operation | Failure]) -> list[Operation]:
     for each in records:
         if isinstance(each, Operation):
             operations.append(each)
-        elif each.outcome == "no answer" and each.operation.op != "read":
+        elif each.outcome == "unknown" and each.operation.op != "read":
             operations.append(each.operation)
     return operations
 
 
-def _faults_during(calls: Sequence[Operation | Transaction]) -> tuple[recent.RecentFault, ...]:
-    return recent.between(min(each.invoked for each in calls), max(each.answered or each.invoked for each in calls))
+def _doubt(committed: Collection[str], *, has_failures: bool) -> str:
+    """Why a history with these kinds of committed steps proves nothing, or empty. Raises `BadInput` if none failed."""
+    has_read = "read" in committed
+    if has_read and len(committed) > 1:
+        return ""
+    if not has_failures:
+        raise BadInput(f"the history has no {'write' if has_read else 'read'} to judge", "Record reads and writes.")
+    if has_read:
+        return "no write was acknowledged"
+    return "no read has succeeded" if committed else "nothing has committed"
+
+
+def _faults_during(
+    calls: Sequence[Operation | Transaction], abandoned: Iterable[Failure | Transaction]
+) -> tuple[recent.RecentFault, ...]:
+    ends = [each.answered or each.invoked for each in calls] + [each.abandoned or 0 for each in abandoned]
+    return recent.between(min(each.invoked for each in calls), max(ends))

@@ -4,7 +4,14 @@ from collections import defaultdict
 from itertools import count
 
 from pghc import Transaction
-from pghc.lab.isolation.levels import COMMITTED, SESSION, SNAPSHOT, STRICT
+
+LEVELS = STRICT, SESSION, SERIAL, SNAPSHOT, COMMITTED = (
+    "strictly serializable",
+    "serializable in each client's order",
+    "serializable",
+    "snapshot isolation",
+    "read committed",
+)
 
 
 def story(text):
@@ -48,14 +55,22 @@ def keeps(history, initial, level):
 
 
 def _must_precede(one, other, level):
+    if one.outcome == "committed" and _is_final(other) and one.answered < other.invoked:
+        return True
     if one.outcome != "committed" or level not in (STRICT, SESSION):
         return False
     is_earlier_of_process = one.process == other.process and one.invoked < other.invoked
     return is_earlier_of_process or (level == STRICT and one.answered < other.invoked)
 
 
+def _is_final(transaction):
+    return transaction.final and transaction.outcome == "committed"
+
+
 def _views(transaction, order, states, level):
     """The choices of states that the transaction may read from."""
+    if _is_final(transaction):
+        return [states[-1:]]
     if level == COMMITTED:
         return [states]
     if level == SNAPSHOT:

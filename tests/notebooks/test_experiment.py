@@ -13,7 +13,7 @@ LESSON = "experiment"
 ROUND = """
 def one_round(db, number):
     history = History("set")
-    history.write("Alice", 1, list), history.write("Bob", 2, list)
+    history.write("Alice", 1, lambda: True), history.write("Bob", 2, lambda: True)
     for reader, values in zip(["Carol", "Dan"], {}):
         history.read(reader, lambda: values)
     return history.decide()

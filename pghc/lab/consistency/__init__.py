@@ -26,6 +26,9 @@ In general, the models are NP-complete to decide (Gibbons, Korach, *Testing Shar
 each value is written once, because each read then names its writes. Only a register may repeat a value, and only then
 does the checker search. Eventual consistency is not decided, because no finite history can show it.
 
+A final read follows all operations that had ended before it. If it lacks an acknowledged write, or differs from another
+one, the history is at most causal.
+
 A write without an answer may have happened at any time since, or never. A history that satisfies a model proves nothing
 about the next one. A history that violates a model proves that the system does not guarantee it.
 

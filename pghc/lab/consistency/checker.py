@@ -8,9 +8,9 @@ from functools import partial
 from itertools import chain
 
 from pghc.lab.consistency import explanations
-from pghc.lab.consistency.final_reads import lost_writes
+from pghc.lab.consistency.final_reads import differ_for_good, lost_writes
 from pghc.lab.consistency.lists_and_sets import GUARANTEES, Collection
-from pghc.lab.consistency.operations import Kind, Operation, Value, checked, span
+from pghc.lab.consistency.operations import FinalRead, Kind, Operation, Value, checked, span
 from pghc.lab.consistency.orders import MODELS, Model
 from pghc.lab.consistency.registers import Register
 from pghc.lab.consistency.search import Undecided
@@ -38,8 +38,10 @@ def promises_of(operations: Iterable[Operation], kind: Kind, initial: Value | No
         if broken or answers[model] is False:
             suspects.sort(key=lambda n: span(found[n])[1])
             suspects = minimal(suspects, partial(_violates, judge, model))
-            broken[model] = _contradiction(model, [found[n] for n in sorted(suspects)], kind, written)
-    return Promises(
+            if model == "linearizable":
+                suspects = _with_missed_write(judge, suspects, kind)
+            broken[model] = _contradiction(model, [found[n] for n in sorted(suspects)], found, kind, written)
+    kept = Promises(
         found,
         dict(reversed(broken.items())),
         {each: judge.times_applied(each) for each in GUARANTEES} if isinstance(judge, Collection) else {},
@@ -47,23 +49,45 @@ def promises_of(operations: Iterable[Operation], kind: Kind, initial: Value | No
         kind=kind,
         initial=initial,
     )
+    finals = [each for each in found if isinstance(each, FinalRead)]
+    return _with_final_reads(kept, finals) if finals else kept
 
 
-def with_final_reads[P: Promises](kept: P, finals: Sequence[Operation]) -> P:
-    """The same verdict, told which reads are final. One that lacks a write is then not merely stale."""
-    if not finals:
-        return kept
+def _with_final_reads(kept: Promises, finals: Sequence[Operation]) -> Promises:
+    """The same verdict with its loss. If a write is lost or the copies differ, the history is at most causal."""
     loss, read, lacking = lost_writes(kept.operations, finals, kept.kind)
+    different = differ_for_good(kept.operations, finals, kept.kind)
     broken = dict(kept.broken)
-    if lacking:
-        broken["linearizable"] = explanations.of_loss(lacking[0], read)
+    for model in MODELS[:2]:
+        if lacking:
+            broken[model] = explanations.of_loss(model, lacking[0], read)
+        elif different:
+            broken[model] = explanations.of_divergence(model, *different)
     return replace(
         kept,
         broken=broken,
-        loss=loss,
+        loss=loss._replace(finals_differ=bool(different)),
         lost_writes=frozenset(lacking),
         unknown=tuple(model for model in kept.unknown if model not in broken),
     )
+
+
+def _with_missed_write(judge: Collection | Register, suspects: list[int], kind: Kind) -> list[int]:
+    """If the last read is stale, show the write that it has missed, and not an earlier read of that write."""
+    operations = judge.operations
+    reads = [n for n in suspects if operations[n].op == "read"]
+    if len(reads) < 2:
+        return suspects
+    last = max(reads)
+    write = explanations.missed_write(operations[last], operations, operations, kind)
+    if write is None:
+        return suspects
+    plainer = sorted({*suspects, operations.index(write)} - set(reads) | {last})
+    violates = partial(_violates, judge, "linearizable")
+    with suppress(Undecided):
+        if violates(plainer):
+            return minimal(plainer, violates)
+    return suspects
 
 
 def _answers(judge: Collection | Register) -> dict[Model, bool | None]:
@@ -104,18 +128,22 @@ def minimal[T](suspects: Sequence[T], violates: Callable[[list[T]], bool]) -> li
     return left + needed
 
 
-def _contradiction(model: Model, those: Sequence[Operation], kind: Kind, written: set[Value]) -> Contradiction:
+def _contradiction(
+    model: Model, those: Sequence[Operation], history: Sequence[Operation], kind: Kind, written: set[Value]
+) -> Contradiction:
     """The contradiction among these operations, with the few values that cause it."""
     values = list(dict.fromkeys(chain.from_iterable(each.values for each in those)))
     if kind == "register":
-        return explanations.of_model(model, those, values, kind, written)
+        return explanations.of_model(model, those, values, history, kind, written)
 
     def violates(chosen: Iterable[Value], *, is_list: bool = kind == "list") -> bool:
         projected = _projected(those, set(chosen))
         return not Collection(projected, written, is_list=is_list).keeps(model, range(len(projected)))
 
     values = minimal(values, violates)
-    return explanations.of_model(model, those, values, kind, written, needs_order=not violates(values, is_list=False))
+    return explanations.of_model(
+        model, those, values, history, kind, written, needs_order=not violates(values, is_list=False)
+    )
 
 
 def _projected(operations: Iterable[Operation], values: set[Value]) -> list[Operation]:

@@ -1,10 +1,12 @@
-"""Puts a minimal violation into words, and names the well-known ones."""
+"""Puts a minimal violation into words. Each well-known one has its name, its sentence and its predicate here."""
 
-from collections.abc import Container, Sequence
+import math
+from collections.abc import Container, Iterable, Sequence
 
 from pghc.lab.consistency.lists_and_sets import Guarantee, Lapse
-from pghc.lab.consistency.operations import PAST_TENSE, Kind, Operation, Value, told_about
+from pghc.lab.consistency.operations import PAST_TENSE, FinalRead, Kind, Operation, Value, told_about
 from pghc.lab.consistency.orders import Model
+from pghc.lab.consistency.outcomes import ENDINGS
 from pghc.lab.consistency.verdict import Contradiction, telling
 
 _NO_ORDER = {
@@ -18,6 +20,7 @@ def of_model(
     model: Model,
     those: Sequence[Operation],
     values: Sequence[Value],
+    history: Sequence[Operation],
     kind: Kind,
     written: Container[Value],
     *,
@@ -25,8 +28,11 @@ def of_model(
 ) -> Contradiction:
     """The contradiction of ``those`` to the model. ``needs_order``: as a set, this list would not violate it."""
     reason = _NO_ORDER[model]
+    if model == "sequentially consistent" and any(isinstance(each, FinalRead) for each in those):
+        reason = "no order that keeps the order of each process, and has the final reads last, explains this"
     anomaly = ""
     shown = telling(those)
+    hidden = len(those) - len(shown)
     if unwritten := [value for value in values if value not in written]:
         anomaly = "unwritten value"
         reason = f"{unwritten[0]!r} was never written, unless before the history began or by a write that failed"
@@ -35,20 +41,32 @@ def of_model(
     elif needs_order:
         reason += ". If the order of a read's values means nothing, as with `order by id`, judge them as a set"
     elif kind != "register" and _is_long_fork(those):
-        anomaly = "long fork"
-        reason = "each read shows a write that the other lacks, which is a long fork"
-    elif _is_stale_read(shown if model == "linearizable" else those, kind):
-        anomaly = "stale read"
-    told = [_sentence(each, values) for each in shown]
-    if len(those) > len(told):
-        told.append(f"{len(those) - len(told):,} more operations")
-    return Contradiction(model, tuple(those), f"{'; '.join(told)}: {reason}", tuple(values), anomaly)
+        anomaly, reason = "long fork", "each read shows a write that the other lacks"
+    elif stale := [read for read in shown if read.op == "read" and missed_write(read, shown, history, kind)]:
+        anomaly, reason = "stale read", "a read has missed a write that had ended before it began"
+        if model == "linearizable":  # a later write of the same value tells a reader nothing
+            shown, hidden = [each for each in shown if not stale[-1].before(each)], 0
+    calls = [_sentence(each, values) for each in shown]
+    if hidden:
+        calls.append(f"{hidden:,} more operations")
+    return _contradiction(model, those, calls, reason, values, anomaly)
 
 
-def of_loss(write: Operation, final: Operation) -> Contradiction:
+def of_loss(model: Model, write: Operation, final: Operation) -> Contradiction:
     """A final read that lacks an acknowledged write."""
-    text = f"{write}; {_sentence(final, write.values)} in a final read"
-    return Contradiction("linearizable", (write, final), text, write.values, "lost write")
+    calls = [str(write), _sentence(final, write.values)]
+    reason = "a final read lacks a write that was acknowledged before it began"
+    return _contradiction(model, (write, final), calls, reason, write.values, "lost write")
+
+
+def of_divergence(model: Model, one: Operation, other: Operation) -> Contradiction:
+    """Two final reads with different values."""
+    only_one = set(one.values) ^ set(other.values)
+    values = [value for value in (*one.values, *other.values) if value in only_one][:2]
+    if not values:  # the same values in another order
+        values = next(([a, b] for a, b in zip(one.values, other.values, strict=False) if a != b), [])
+    calls = [_sentence(one, values), _sentence(other, values)]
+    return _contradiction(model, (one, other), calls, "two final reads disagree", values, "divergence")
 
 
 def _is_long_fork(those: Sequence[Operation]) -> bool:
@@ -58,12 +76,26 @@ def _is_long_fork(those: Sequence[Operation]) -> bool:
     return bool(one - other and other - one)
 
 
-def _is_stale_read(those: Sequence[Operation], kind: Kind) -> bool:
-    """Whether the last operation is a read that misses what the one before it had written or read."""
-    most = 3 if kind == "register" else 2  # a register's may begin with the old value
-    if not 2 <= len(those) <= most or those[-1].op != "read":
-        return False
-    return those[-2].before(those[-1]) and not set(those[-2].values) <= set(those[-1].values)
+def missed_write(
+    read: Operation, among: Iterable[Operation], history: Sequence[Operation], kind: Kind
+) -> Operation | None:
+    """A write that makes the read stale. In a register, it began after each possible source of the read had ended."""
+    shown = set(read.values)
+    newest_source = -math.inf
+    if kind == "register":
+        sources = [each for each in history if each.op != "read" and each.values == read.values]
+        in_time = [each for each in sources if not read.before(each)]
+        ends = (math.inf if each.answered is None else each.answered for each in in_time)
+        newest_source = max(ends, default=-math.inf)
+    for write in among:
+        if (
+            write.op != "read"
+            and write.before(read)
+            and write.values[0] not in shown
+            and write.invoked >= newest_source
+        ):
+            return write
+    return None
 
 
 def of_lapse(guarantee: Guarantee, lapse: Lapse, operations: Sequence[Operation]) -> Contradiction:
@@ -71,12 +103,22 @@ def of_lapse(guarantee: Guarantee, lapse: Lapse, operations: Sequence[Operation]
     earlier, later, read = operations[lapse.earlier], operations[lapse.later], operations[lapse.read]
     values = (lapse.value,) if later is read else (lapse.value, *later.values)
     verb = "" if later.op == earlier.op else f"{PAST_TENSE[later.op]} "
-    text = f"{_sentence(earlier, values[:1])}, and then {verb}{told_about(later, values)}"
-    if later is read:
-        return Contradiction(guarantee, (earlier, read), text, values)
+    calls = [f"{_sentence(earlier, values[:1])}, and then {verb}{told_about(later, values)}"]
+    if later is not read:
+        calls.append(_sentence(read, values))
     those = tuple(dict.fromkeys([earlier, later, read]))
-    return Contradiction(guarantee, those, f"{text}; {_sentence(read, values)}", values)
+    return Contradiction(guarantee, those, "; ".join(calls), values, "", tuple(calls), f"it breaks {guarantee}")
+
+
+def _contradiction(
+    model: Model, those: Sequence[Operation], calls: Sequence[str], reason: str, values: Sequence[Value], anomaly: str
+) -> Contradiction:
+    explanation = f"{'; '.join(calls)}: {reason}"
+    return Contradiction(model, tuple(those), explanation, tuple(values), anomaly, tuple(calls), reason)
 
 
 def _sentence(operation: Operation, values: Sequence[Value]) -> str:
-    return f"{operation.process} {PAST_TENSE[operation.op]} {told_about(operation, values)}"
+    text = f"{operation.process} {PAST_TENSE[operation.op]} {told_about(operation, values)}"
+    if isinstance(operation, FinalRead):
+        return f"{text} in a final read"
+    return text + ENDINGS["unknown"] if operation.answered is None else text

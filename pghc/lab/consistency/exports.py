@@ -12,7 +12,7 @@ import pandas as pd
 
 from pghc.errors import BadInput
 from pghc.lab.consistency.operations import Operation
-from pghc.lab.consistency.orders import process_order, real_time
+from pghc.lab.consistency.orders import before_finals, process_order, real_time
 from pghc.lab.consistency.registers import INITIAL, Register
 from pghc.lab.consistency.verdict import Promises
 
@@ -31,7 +31,7 @@ def table(kept: Promises) -> pd.DataFrame:
     rows = []
     for each in operations:
         failure = failures.get(each)
-        outcome = "no answer" if each.answered is None else "ok"
+        outcome = "unknown" if each.answered is None else "committed"
         rows.append(
             {
                 "process": each.process,
@@ -54,6 +54,7 @@ def graph(kept: Promises, *, with_real_time: bool) -> nx.MultiDiGraph[int]:
     operations, everything = kept.operations, range(len(kept.operations))
     edges = chain(
         ((*edge, "process") for edge in process_order(operations, everything)),
+        ((*edge, "final") for edge in before_finals(operations, everything)),
         ((*edge, "real time") for edge in (real_time(operations, everything) if with_real_time else ())),
         _of_register(kept) if kept.kind == "register" else _of_collection(kept),
     )

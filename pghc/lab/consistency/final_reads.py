@@ -1,20 +1,22 @@
-"""Counts the acknowledged writes that a final read lacks. Those are lost, and not merely late."""
+"""What final reads prove: that acknowledged writes are lost, and not merely late, or that copies differ for good."""
 
 import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from pghc.errors import BadInput
-from pghc.host.wording import listed
-from pghc.lab.consistency.operations import Kind, Operation
+from pghc.host.wording import capitalized, listed
+from pghc.lab.consistency.operations import Kind, Operation, span
 
 MOST_EXAMPLES, MOST_FINALS = 5, 100
+#: Why a verdict is unknown if no client could look for lost writes.
+NO_FINAL_READ = "no final read has succeeded"
 
 
 class Loss(NamedTuple):
     """The final read that lacks most: ``lost`` of the ``acknowledged`` writes before it, or more unless ``is_exact``.
 
-    ``examples``: the first lost writes, in words. ``finals_differ``: whether another final read has other values.
+    ``examples``: the first lost writes, in words. ``finals_differ``: whether the copies differ for good.
     """
 
     lost: int
@@ -22,9 +24,15 @@ class Loss(NamedTuple):
     is_exact: bool
     reader: str
     examples: Sequence[str]
-    finals_differ: bool
+    finals_differ: bool = False
+
+    @property
+    def is_harm(self) -> bool:
+        return bool(self.lost or self.finals_differ)
 
     def __str__(self) -> str:
+        if self.finals_differ and not self.lost:
+            return "the copies differ for good, because their final reads disagree"
         writes = f"{self.acknowledged:,} acknowledged write{'' if self.acknowledged == 1 else 's'}"
         if not self.lost:
             return f"the final reads {'show' if self.is_exact else 'prove'} no loss among {writes}"
@@ -34,9 +42,11 @@ class Loss(NamedTuple):
     @property
     def notes(self) -> list[str]:
         """What a verdict says after its first sentence."""
-        which = "the lost writes include" if self.lost > len(self.examples) else "lost:"
-        first = f"{which} {listed(self.examples)}" if self.lost else str(self)
-        return [first, "the final reads differ from each other"] if self.finals_differ else [first]
+        if not self.lost:
+            return [] if self.finals_differ else [capitalized(str(self))]
+        which = "The lost writes include" if self.lost > len(self.examples) else "Lost:"
+        lost = f"{which} {listed(self.examples)}"
+        return [lost, "The final reads differ from each other"] if self.finals_differ else [lost]
 
 
 def check_finals(count: int) -> None:
@@ -53,9 +63,17 @@ def lost_writes(
     missing = {read: _missing(read, earlier[read], writes, kind) for read in finals}
     read = max(finals, key=lambda read: (len(missing[read]), len(earlier[read])))
     examples = [write.told for write in missing[read][:MOST_EXAMPLES]]
-    differ = len({frozenset(each.values) for each in finals}) > 1
-    loss = Loss(len(missing[read]), len(earlier[read]), kind != "register", read.process, examples, differ)
+    loss = Loss(len(missing[read]), len(earlier[read]), kind != "register", read.process, examples)
     return loss, read, missing[read]
+
+
+def differ_for_good(operations: Sequence[Operation], finals: Sequence[Operation], kind: Kind) -> list[Operation]:
+    """Two final reads with different values, although no write was left for the later one. Empty if there are none."""
+    last_write = max((span(each)[1] for each in operations if each.op != "read"), default=-math.inf)
+    by_state = {
+        frozenset(each.values) if kind == "set" else each.values: each for each in finals if last_write < each.invoked
+    }
+    return sorted(by_state.values(), key=span)[:2] if len(by_state) > 1 else []
 
 
 def _missing(read: Operation, earlier: Sequence[Operation], writes: Sequence[Operation], kind: Kind) -> list[Operation]:
@@ -63,6 +81,7 @@ def _missing(read: Operation, earlier: Sequence[Operation], writes: Sequence[Ope
         shown = set(read.values)
         return [write for write in earlier if write.values[0] not in shown]
     # A write that may be older than the final value has only been replaced
-    ends = (math.inf if each.answered is None else each.answered for each in writes if each.values == read.values)
+    sources = (each for each in writes if each.values == read.values and not read.before(each))
+    ends = (math.inf if each.answered is None else each.answered for each in sources)
     newest = max(ends, default=-math.inf)
     return [write for write in earlier if write.invoked > newest]

@@ -60,6 +60,12 @@ class Operation(NamedTuple):
         return self.op == "read" and append.op != "read" and append.values[0] in self.values
 
 
+class FinalRead(Operation):
+    """A read after which no write reaches its server. In any one order, it follows all that had ended before it."""
+
+    __slots__ = ()
+
+
 def told_about(operation: Operation, values: Sequence[Value]) -> str:
     """The operation's values in words. If they are many, it says only which of ``values`` are among them."""
     if len(operation.values) <= MOST_VALUES_TOLD:
@@ -82,7 +88,7 @@ def span(operation: Operation) -> tuple[int, int]:
 
 def is_time(value: Any) -> bool:
     """Whether the value is a finite number that a float can hold. A boolean is not a time."""
-    is_number: bool = isinstance(value, Real) and not isinstance(value, bool)
+    is_number: bool = isinstance(value, int | Real) and not isinstance(value, bool)
     return is_number and bool(abs(value) <= sys.float_info.max)
 
 

@@ -7,10 +7,10 @@ import math
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Literal, Protocol
 
-from pghc.lab.consistency.operations import Operation
+from pghc.lab.consistency.operations import FinalRead, Operation
 from pghc.lab.consistency.search import Edge
 
 Model = Literal["linearizable", "sequentially consistent", "causal"]
@@ -43,8 +43,22 @@ def allows(model: Model, operations: Sequence[Operation], part: Sequence[int], p
 
 
 def within_processes(model: Model, operations: Sequence[Operation], part: Sequence[int]) -> Iterator[Edge]:
-    """Those edges of the model that the times alone do not give."""
-    return _touching(operations, part) if model == "linearizable" else process_order(operations, part)
+    """The edges of the model, apart from those of real time."""
+    if model == "linearizable":
+        return _touching(operations, part)
+    return chain(process_order(operations, part), before_finals(operations, part))
+
+
+def before_finals(operations: Sequence[Operation], part: Sequence[int]) -> Iterator[Edge]:
+    """An edge to each final read from the last operation of each process that had ended before it."""
+    if not any(isinstance(operations[n], FinalRead) for n in part):
+        return
+    last: dict[str, int] = {}
+    for _, event, n in _events(operations, part):
+        if event == "answer":
+            last[operations[n].process] = n
+        elif isinstance(operations[n], FinalRead):
+            yield from ((earlier, n) for earlier in last.values())
 
 
 def process_order(operations: Sequence[Timed], part: Iterable[int]) -> Iterator[Edge]:

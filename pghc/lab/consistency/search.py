@@ -4,6 +4,7 @@ It builds the order from the front, and remembers dead ends (Wing and Gong, with
 a random fingerprint of 128 bits, so memory grows only with the number of steps.
 """
 
+import math
 from bisect import bisect_left, insort
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
@@ -32,7 +33,7 @@ NO_EFFECT = Effect(frozenset(), {})
 
 
 class Undecided(Exception):
-    """A `Budget` is used up."""
+    """A search has given up."""
 
 
 class Budget:
@@ -101,6 +102,7 @@ class Search:
         self._supply = Counter(pair for effect in effects.values() for pair in effect.writes.items())
         # The unblocked nodes by the value that they read, and the ranks of the nodes to try next
         self._waiting: dict[Pair, set[int]] = defaultdict(set)
+        self._waiting_readers: dict[Pair, set[int]] = defaultdict(set)  # those that write nothing
         self._ready: list[int] = []
         # Some writes can wait until just before their first reader. The unblocked ones are indexed by their value
         self._can_wait = set(filter(self._matters_only_to_readers, optional))
@@ -109,7 +111,7 @@ class Search:
             if not self._blockers[n]:
                 self._add_ready(n)
 
-    def order(self) -> list[int] | None:
+    def order(self, most_dead_ends: float = math.inf) -> list[int] | None:
         """An order that has all nodes but optional ones, or None if there is none. Raises `Undecided`."""
         token: dict[Hashable, int] = defaultdict(partial(Random(0).getrandbits, 128))  # noqa: S311  # not a secret
         dead_ends: set[int] = set()
@@ -124,6 +126,8 @@ class Search:
                     self.stuck = next(n for n in self._ready_nodes() if n not in self._optional)
                 if len(path) == 1:
                     return None
+                if len(dead_ends) >= most_dead_ends:
+                    raise Undecided
                 dead_ends.add(position.fingerprint)
                 self._take_back(position.last, position.replaced)
                 path.pop()
@@ -141,8 +145,8 @@ class Search:
 
     def _choices(self, newest: Mapping[Hashable, Hashable]) -> Iterator[int]:
         """The nodes that are worth trying next. One that only reads, and fits, can do no harm, so it needs no other."""
-        waiting = (n for pair in newest.items() for n in self._waiting.get(pair, ()))
-        reader = next((n for n in waiting if not self._effects[n].writes and self._fits(n)), None)
+        waiting = (n for pair in newest.items() for n in self._waiting_readers.get(pair, ()))
+        reader = next(filter(self._fits, waiting), None)
         if reader is not None:
             yield reader
             return
@@ -210,6 +214,8 @@ class Search:
             if not self._waiting[pair]:
                 self._list(self._offers.get(pair, ()))
             self._waiting[pair].add(n)
+            if not writes:
+                self._waiting_readers[pair].add(n)
         if n in self._can_wait:
             [pair] = writes.items()
             self._offers[pair].add(n)
@@ -228,6 +234,8 @@ class Search:
             self._unlist([n])
         for pair in reads:
             self._waiting[pair].remove(n)
+            if not writes:
+                self._waiting_readers[pair].remove(n)
             if not self._waiting[pair]:
                 self._unlist(self._offers.get(pair, ()))
 

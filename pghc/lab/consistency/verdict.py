@@ -1,17 +1,18 @@
 """The checker's result: which promises a history kept, and the contradictions to the others, also as text."""
 
 import html
-from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Literal, NamedTuple
+from dataclasses import dataclass, replace
+from typing import NamedTuple, Self
 
 from pghc.cluster.faults.recent import RecentFault
-from pghc.host.wording import listed
+from pghc.host.wording import capitalized, listed
 from pghc.lab.consistency.final_reads import Loss
 from pghc.lab.consistency.lists_and_sets import GUARANTEES, Guarantee
 from pghc.lab.consistency.operations import Kind, Operation, Value, span
 from pghc.lab.consistency.orders import MODELS
+from pghc.lab.consistency.outcomes import Outcome, counted
+from pghc.lab.consistency.reports import Report, first_sentence, indented, with_article
 
 MOST_OPERATIONS_TOLD = 8
 
@@ -21,8 +22,9 @@ class Contradiction:
     """Operations that violate a promise together. Without any one of them, the others do not.
 
     Needless ones may remain if a long history needs more than 16, or if a search gives up.
-    ``values``: the values that matter. ``anomaly``: "long fork", "stale read", "lost write", "unwritten value", or
-    empty.
+    ``values``: the values that matter. ``anomaly``: "long fork", "stale read", "lost write", "divergence",
+    "unwritten value", or empty. ``calls``: a phrase for each operation. ``reason``: why they contradict each other.
+    ``explanation``: both in one line.
     """
 
     promise: str
@@ -30,10 +32,16 @@ class Contradiction:
     explanation: str
     values: tuple[Value, ...] = ()
     anomaly: str = ""
+    calls: tuple[str, ...] = ()
+    reason: str = ""
+
+    @property
+    def title(self) -> str:
+        """The anomaly's name, and what it means."""
+        return capitalized(f"{self.anomaly}: {self.reason}" if self.anomaly else self.reason)
 
     def __str__(self) -> str:
-        name = f" ({self.anomaly})" if self.anomaly else ""
-        return f"not {self.promise}{name}: {self.explanation}"
+        return indented(self.title, list(self.calls))
 
 
 def telling(those: Sequence[Operation], most: int = MOST_OPERATIONS_TOLD) -> list[Operation]:
@@ -50,15 +58,16 @@ def telling(those: Sequence[Operation], most: int = MOST_OPERATIONS_TOLD) -> lis
 
 
 class Failure(NamedTuple):
-    """A recorded operation that ended with an error. If it has "failed", it has certainly written nothing."""
+    """A recorded operation that has not committed. ``abandoned``: when the client stopped waiting for an answer."""
 
     operation: Operation
-    outcome: Literal["failed", "no answer"]
+    outcome: Outcome
     error: str
+    abandoned: int | None = None
 
 
 @dataclass(frozen=True, repr=False)
-class Promises:
+class Promises(Report):
     """Which promises a history kept. `pghc.Kept` describes the fields."""
 
     operations: tuple[Operation, ...]
@@ -71,6 +80,19 @@ class Promises:
     loss: Loss | None = None
     lost_writes: frozenset[Operation] = frozenset()
     faults: tuple[RecentFault, ...] = ()
+    doubt: str = ""
+
+    def in_doubt(self, doubt: str) -> Self:
+        """The same verdict without any model that is kept, because the history lacks what could have broken it."""
+        unknown = tuple(model for model in MODELS if model not in self.broken)
+        return replace(self, unknown=unknown, doubt=doubt)
+
+    @property
+    def counts(self) -> dict[Outcome, int]:
+        """How many calls have "committed", have "failed", and have an "unknown" outcome."""
+        outcomes: list[Outcome] = ["unknown" if each.answered is None else "committed" for each in self.operations]
+        judged = set(self.operations)
+        return counted(outcomes + [each.outcome for each in self.failures if each.operation not in judged])
 
     @property
     def lost(self) -> int | None:
@@ -92,10 +114,11 @@ class Promises:
 
     @property
     def summary(self) -> str:
-        """The strongest model that holds, or else the session guarantees. If data is lost, it says only that."""
-        return str(self.loss) if self.lost else self._models_in_words()
-
-    def _models_in_words(self) -> str:
+        """The strongest model that holds, or else the session guarantees. A loss or a divergence comes first."""
+        if self.loss and self.loss.is_harm:
+            return str(self.loss)
+        if self.doubt and not self.broken:
+            return f"unknown, because {self.doubt}"
         if self.unknown:
             known = [f"{model}, but " for model in MODELS if model not in (*self.broken, *self.unknown)]
             return f"{''.join(known[:1])}unknown whether {listed(self.unknown, 'or')}"
@@ -120,26 +143,42 @@ class Promises:
     def __bool__(self) -> bool:
         return not self.broken and not self.unknown
 
-    def __str__(self) -> str:
-        otherwise = f"apart from that, {self._models_in_words()}" if self.lost else ""
-        return "; ".join(str(part) for part in (self.summary, otherwise, self.why_no_more, *self._notes()) if part)
+    @property
+    def heading(self) -> str:
+        """The verdict in one sentence, without its full stop."""
+        return self._sentences()[0]
 
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__}: {self}>"
+    def _sentences(self) -> list[str]:
+        kept = [f"is {model}" for model in MODELS if model not in (*self.broken, *self.unknown)]
+        unknown = f"is {listed(self.unknown, 'or')}" if self.unknown else ""
+        models = first_sentence(kept[0] if kept else "", self._breaking(), unknown, self.doubt)
+        return [capitalized(str(self.loss)), models] if self.loss and self.loss.is_harm else [models]
+
+    def _breaking(self) -> str:
+        why = self.why_no_more
+        if why is None:
+            return ""
+        if guarantees := [f"“{name}”" for name in GUARANTEES if name in self.broken]:
+            return f"is not {why.promise}: it breaks {listed(guarantees)}"
+        return f"is not {why.promise}: it has {with_article(why.anomaly)}" if why.anomaly else f"is not {why.promise}"
+
+    def _violation(self) -> tuple[str, list[str]] | None:
+        return self.why_no_more and (self.why_no_more.title, list(self.why_no_more.calls))
 
     def _notes(self) -> list[str]:
-        notes = ["the search gave up, so give each write a value of its own"] if self.unknown else []
+        counts = listed(f"{count:,} {outcome}" for outcome, count in self.counts.items())
+        notes = [f"Calls: {counts}", *(self.loss.notes if self.loss else ())]
+        if "causal" in self.broken and self.guarantees:
+            notes.append(f"The history keeps {listed(f'“{name}”' for name in self.guarantees)}")
         if stored := self._failed_but_read():
-            notes.append(
-                f"the write of {stored.operation.told} counts as failed ({stored.error}), so if it has stored its "
-                "value, let its function return True, as `History.write` says"
-            )
-        if self.loss:
-            notes += self.loss.notes
-        judged = f"{len(self.operations):,} operations were judged as reads and unconditional writes of one {self.kind}"
-        if outcomes := Counter(each.outcome for each in self.failures):
-            judged += f", {outcomes['failed']:,} failed, and {outcomes['no answer']:,} got no answer"
-        return [*notes, judged]
+            notes.append(f"The write of {stored.operation.told} counts as failed ({stored.error})")
+            notes.append("If it has stored its value, let its function return True")
+        if self.doubt:
+            errors = [each.error for each in self.failures if each.error]
+            return [*notes, f"The last error was “{errors[-1]}”"] if errors else notes
+        if self.unknown:
+            notes.append("The search gave up. For a definite verdict, give each write a value of its own")
+        return [*notes, f"The calls were judged as reads and unconditional writes of one {self.kind}"]
 
     def _failed_but_read(self) -> Failure | None:
         """A failed write of a value that a read of the contradiction has returned."""
@@ -150,19 +189,14 @@ class Promises:
         writes = (each for each in self.failures if each.outcome == "failed" and each.operation.op != "read")
         return next((each for each in writes if each.operation.values[0] in read), None)
 
-    def _repr_pretty_(self, printer: Any, _cycle: bool) -> None:
-        printer.text(str(self))
-
     def _repr_html_(self) -> str:
         rows = "".join(f"<tr>{_cells(name, self._describe_result(name))}</tr>" for name in (*MODELS, *self.bound))
-        return (
-            f"<p><b>{html.escape(self.summary)}</b>; {html.escape('; '.join(self._notes()))}</p><table>{rows}</table>"
-        )
+        return f"{super()._repr_html_()}<table>{rows}</table>"
 
     def _describe_result(self, name: str) -> str:
         if contradiction := self.broken.get(name):
             return f"✗ {contradiction.explanation}"
-        if name in self.unknown:
+        if name in self.unknown or self.doubt:
             return "unknown"
         return "✓" if self.bound.get(name, 1) else "✓ (it never applied)"
 

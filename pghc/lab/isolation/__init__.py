@@ -15,6 +15,9 @@ Each level includes those below it. All but the first allow a read to be arbitra
 names of the anomalies are Adya's (*Weak Consistency*, 1999). Reading them from the values that clients saw is the
 method of Elle (Kingsbury, Alvaro, 2020).
 
+At every level, a final read follows all transactions that had ended before it, and finds the latest values. Moreover, a
+history with a lost write keeps at most read committed, and one whose copies differ for good keeps no level.
+
 A level is kept only if the checker has found an order that explains every read. It is broken only by facts that hold in
 every order, or by a search that has tried them all. Otherwise it is unknown. A transaction whose outcome is unknown may
 have committed at any time since it began, or never.

@@ -1,12 +1,17 @@
 """Asks the judge about each level, and explains why the weakest of the broken ones is broken."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
+from pghc.lab.consistency.final_reads import NO_FINAL_READ
 from pghc.lab.consistency.search import Budget, Undecided
+from pghc.lab.isolation import patterns, pruning
+from pghc.lab.isolation.anomalies import Case, anomaly_of
+from pghc.lab.isolation.evidence import Evidence
 from pghc.lab.isolation.excerpts import cut_down
 from pghc.lab.isolation.facts import Facts
-from pghc.lab.isolation.final_reads import lost_writes
-from pghc.lab.isolation.levels import LEVELS, Judge, Level
+from pghc.lab.isolation.final_reads import differ_for_good, lost_writes
+from pghc.lab.isolation.judge import Judge
+from pghc.lab.isolation.levels import COMMITTED, LEVELS, SNAPSHOT, Level
 from pghc.lab.isolation.refusals import checked, checked_initial
 from pghc.lab.isolation.transactions import Transaction
 from pghc.lab.isolation.verdict import Levels, Violation
@@ -17,22 +22,41 @@ def levels_of(transactions: Iterable[Transaction], initial: object) -> Levels:
     first_values = checked_initial(initial)
     found = checked(transactions, first_values)
     facts = Facts(found, first_values)
-    loss, losers = lost_writes(facts)
     judge = Judge(facts)
-    answers = _answers(judge)
+    stale = patterns.stale_read(facts, facts.finals) if facts.finals else None
+    losses = lost_writes(facts, stale)
+    divergence = differ_for_good(facts, facts.finals)
+    answers = _answers(judge, _possible_levels(has_loss=bool(losses.losers), has_divergence=bool(divergence)))
     violation = None
     if broken := [level for level in LEVELS if answers[level] is False]:
         level = broken[-1]
-        anomaly = cut_down(facts, level, judge.stuck[level]) if level in judge.stuck else judge.anomaly(level)
-        assert anomaly
-        violation = Violation.of(level, anomaly, found)
-    return Levels(found, first_values, answers, violation, loss, losers)
+        evidence = divergence or _evidence(judge, level, stale or losses.evidence)
+        anomaly = anomaly_of(Case(facts, evidence, losses.losers), level)
+        violation = Violation.of(level, anomaly, evidence, facts)
+        if anomaly.name == "lost write" and not losses.losers:
+            losses = lost_writes(facts, evidence)
+    loss = losses.loss and losses.loss._replace(finals_differ=divergence is not None)
+    remedy = _remedy(facts) if None in answers.values() else ""
+    verdict = Levels(found, first_values, answers, violation, loss, losses.losers, remedy=remedy)
+    if not facts.sure:
+        return verdict.in_doubt("nothing has committed")
+    if not facts.finals and any(each.final for each in found):
+        return verdict.in_doubt(NO_FINAL_READ)
+    return verdict
 
 
-def _answers(judge: Judge) -> dict[Level, bool | None]:
+def _possible_levels(*, has_loss: bool, has_divergence: bool) -> Sequence[Level]:
+    """The levels that the final reads leave open. An order could hide a lost write by moving it into the past."""
+    if has_divergence:
+        return ()
+    return [COMMITTED] if has_loss else LEVELS
+
+
+def _answers(judge: Judge, possible: Sequence[Level]) -> dict[Level, bool | None]:
     """For each level, whether it is kept, or None if that is unknown. A level includes all weaker ones."""
-    answers: dict[Level, bool | None] = dict.fromkeys(LEVELS)
-    for place, level in enumerate(LEVELS):
+    answers: dict[Level, bool | None] = {level: None if level in possible else False for level in LEVELS}
+    for level in possible:
+        place = LEVELS.index(level)
         try:
             if judge.keeps(level, Budget(len(judge.facts.effects))):
                 return answers | dict.fromkeys(LEVELS[place:], True)
@@ -40,3 +64,23 @@ def _answers(judge: Judge) -> dict[Level, bool | None]:
             continue
         answers |= dict.fromkeys(LEVELS[: place + 1], False)
     return answers
+
+
+def _evidence(judge: Judge, level: Level, of_loss: Evidence | None) -> Evidence:
+    """Why the level is broken. A cycle explains more than the excerpt of a search, or the bare fact of a loss."""
+    found = judge.evidence(level)
+    if found and (found.dependencies or level not in judge.stuck):
+        return found
+    if of_loss and level == SNAPSHOT:
+        return of_loss
+    return cut_down(judge.facts, level, judge.stuck[level])
+
+
+def _remedy(facts: Facts) -> str:
+    """How to get a definite verdict next time."""
+    if not facts.are_complete:
+        return "For a definite verdict, let a transaction that reads a list write only values of its own"
+    if facts.blind_rivals and not pruning.can_prune(facts):
+        most = pruning.MOST_TRANSACTIONS
+        return f"With blind writes, the checker can order {most:,} transactions. Record fewer, or read each key first"
+    return "For a definite verdict, read each key before you write it, and never write a value twice"

@@ -11,16 +11,17 @@ from functools import partial
 
 from pghc.lab.consistency.checker import minimal
 from pghc.lab.consistency.search import Budget, Pair, Undecided
-from pghc.lab.isolation.anomalies import Anomaly
+from pghc.lab.isolation.evidence import Evidence
 from pghc.lab.isolation.facts import Facts
-from pghc.lab.isolation.levels import STRICT, Judge, Level
+from pghc.lab.isolation.judge import Judge
+from pghc.lab.isolation.levels import STRICT, Level
 
 #: A transaction of an excerpt costs as much time as so many steps of a search.
 _STEPS_PER_TRANSACTION = 10
 
 
-def cut_down(facts: Facts, level: Level, stuck: int) -> Anomaly:
-    """The anomaly of a small excerpt around ``stuck``. If that takes too long, it has all, the nearest first."""
+def cut_down(facts: Facts, level: Level, stuck: int) -> Evidence:
+    """A small excerpt around ``stuck``. If that takes too long, it has all, the nearest first."""
     budget = Budget(len(facts.transactions))
 
     def violates(part: Sequence[int]) -> bool:
@@ -33,8 +34,8 @@ def cut_down(facts: Facts, level: Level, stuck: int) -> Anomaly:
     with suppress(Undecided):
         while count < len(nearest) and not violates(nearest[:count]):
             count *= 2
-        return _Excerpt(facts, level, minimal(nearest[:count], violates)).anomaly(budget)
-    return Anomaly("", tuple(nearest), _keys_of(facts, [stuck]))
+        return _Excerpt(facts, level, minimal(nearest[:count], violates)).evidence(budget)
+    return Evidence(tuple(nearest), _keys_of(facts, [stuck]))
 
 
 class _Excerpt:
@@ -54,19 +55,13 @@ class _Excerpt:
         excerpt = [transactions[n]._replace(steps=steps[n]) for n in self.numbers]
         self.judge = Judge(Facts(excerpt, facts.initial))
 
-    def anomaly(self, budget: Budget) -> Anomaly:
-        """With fewer possible sources, an excerpt may have an anomaly with a name."""
+    def evidence(self, budget: Budget) -> Evidence:
+        """The part, with those of its sources that the violation needs."""
         numbers = self.numbers
-        found = self.judge.anomaly(self._level)
-        if found and found.name and not self.judge.facts.flaw:
-            edges = (
-                each._replace(earlier=numbers[each.earlier], later=numbers[each.later]) for each in found.dependencies
-            )
-            return found._replace(numbers=tuple(numbers[n] for n in found.numbers), dependencies=tuple(edges))
         sources = [n for n in numbers if n not in self._part and self._facts.transactions[n].answered is not None]
         needed = minimal(sources, partial(self._violates_with, budget))
         those = sorted({*self._part, *needed, *self._latest_sources()})
-        return Anomaly("", tuple(those), _keys_of(self._facts, self._part))
+        return Evidence(tuple(those), _keys_of(self._facts, self._part))
 
     def _violates_with(self, budget: Budget, sources: Sequence[int]) -> bool:
         """Whether it breaks the level even if all other sources may have happened at any later time, or never."""

@@ -11,7 +11,7 @@ import pandas as pd
 from pghc.lab.consistency.exports import limited
 from pghc.lab.consistency.operations import Operation
 from pghc.lab.consistency.orders import process_order, real_time
-from pghc.lab.isolation.anomalies import Dependency
+from pghc.lab.isolation.evidence import Dependency
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.verdict import Levels
 
@@ -47,11 +47,11 @@ def graph(verdict: Levels, *, with_real_time: bool) -> nx.MultiDiGraph[int]:
         facts.dependencies.values(),
         (Dependency(*edge, "process") for edge in process_order(transactions, sure)),
         (Dependency(*edge, "real time") for edge in (real_time(calls, sure) if with_real_time else ())),
-        verdict.why_no_more.dependencies if verdict.why_no_more else (),
+        verdict.why_no_more.reasons if verdict.why_no_more else (),
     )
     result: nx.MultiDiGraph[int] = nx.MultiDiGraph()
     result.add_nodes_from((n, {"label": str(each), "transaction": each}) for n, each in enumerate(transactions))
-    for earlier, later, why, key in limited(edges):
-        if why != "real time" or with_real_time:
-            result.add_edge(earlier, later, why, item=key)
+    for each in limited(edges):
+        if each.why != "real time" or with_real_time:
+            result.add_edge(each.earlier, each.later, each.why, item=each.key)
     return result

@@ -1,13 +1,15 @@
-"""Counts the committed writes that a final read lacks. Those are lost, and not merely late."""
+"""What final reads prove: that committed writes are lost, and not merely late, or that the copies differ for good."""
 
 import math
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Mapping, Sequence
+from typing import NamedTuple
 
 from pghc.errors import BadInput
 from pghc.lab.consistency.final_reads import MOST_EXAMPLES, Loss
 from pghc.lab.consistency.search import Pair
-from pghc.lab.isolation.facts import Facts
+from pghc.lab.isolation.evidence import Evidence, of_transactions
+from pghc.lab.isolation.facts import INITIAL, Facts
 from pghc.lab.isolation.transactions import Step, Transaction, shown, shown_key
 
 #: The number of a transaction, and one of its steps.
@@ -16,32 +18,65 @@ Write = tuple[int, Step]
 Writes = Mapping[Hashable, list[Write]]
 
 
-def lost_writes(facts: Facts) -> tuple[Loss | None, frozenset[int]]:
-    """The loss, or None without a final read, and the transactions that have lost a write.
+class Losses(NamedTuple):
+    """``loss`` is None without a final read. ``evidence``: the first of the ``losers``, and the final read."""
+
+    loss: Loss | None
+    losers: frozenset[int]
+    evidence: Evidence | None
+
+
+def differ_for_good(facts: Facts, finals: Sequence[int]) -> Evidence | None:
+    """Two of these final reads with different values of a key, although no change of it was left for the later one."""
+    last_change: dict[Hashable, float] = {}  # when it was acknowledged, or else when it began
+    for n, transaction in enumerate(facts.transactions if len(finals) > 1 else ()):
+        for op, key, _ in transaction.steps:
+            if op != "read" and transaction.outcome != "failed":
+                time = transaction.invoked if transaction.answered is None else facts.ends[n]
+                last_change[key] = max(time, last_change.get(key, time))
+    first: dict[Hashable, tuple[int, Hashable]] = {}
+    for n in finals:
+        for _, key, value in facts.transactions[n].steps:
+            if last_change.get(key, math.inf) < facts.transactions[n].invoked:
+                other, others_value = first.setdefault(key, (n, value))
+                if other != n and others_value != value:
+                    writers = (_only_writer(facts, key, each) for each in (others_value, value))
+                    return of_transactions([*(each for each in writers if each is not None), other, n], key)
+    return None
+
+
+def _only_writer(facts: Facts, key: Hashable, value: Hashable) -> int | None:
+    sources = facts.sources((key, value), reader=len(facts.transactions))
+    return sources[0] if len(sources) == 1 and sources != [INITIAL] else None
+
+
+def lost_writes(facts: Facts, proven: Evidence | None) -> Losses:
+    """What the final read that lacks most has lost. ``proven``: a cycle in which a final read has missed a write.
 
     Raises `BadInput` if a final read leaves out a key, because a lost row is easily not told.
     """
     transactions = facts.transactions
-    committed = [n for n, each in enumerate(transactions) if each.outcome == "committed"]
-    finals = [transactions[n] for n in committed if transactions[n].final]
-    if not finals:
-        return None, frozenset()
+    if not facts.finals:
+        return Losses(None, frozenset(), None)
     writes: dict[Hashable, list[Write]] = defaultdict(list)
-    for n in committed:
-        appends = [step for step in transactions[n].steps if step.op == "append"]
-        last_writes = {step.key: step for step in transactions[n].steps if step.op == "write"}
-        for step in [*appends, *last_writes.values()]:
+    for n, each in enumerate(transactions):
+        appends = [step for step in each.steps if step.op == "append"]
+        last_writes = {step.key: step for step in each.steps if step.op == "write"}
+        for step in [*appends, *last_writes.values()] if each.outcome == "committed" else ():
             writes[step.key].append((n, step))
-    earlier = [_before(facts, final, writes) for final in finals]
-    missing = [_missing(facts, final, those) for final, those in zip(finals, earlier, strict=True)]
-    counts = [sum(map(len, those.values())) for those in earlier]
-    worst = max(range(len(finals)), key=lambda place: (len(missing[place]), counts[place]))
+    earlier = {n: _before(facts, transactions[n], writes) for n in facts.finals}
+    missing = {n: _missing(facts, transactions[n], earlier[n]) for n in facts.finals}
+    for missed in proven.dependencies if proven else ():
+        if missed.why == "rw" and not missing[missed.earlier]:
+            missing[missed.earlier] = [write for write in writes[missed.key] if write[0] == missed.later]
+    counts = {n: sum(map(len, those.values())) for n, those in earlier.items()}
+    worst = max(facts.finals, key=lambda n: (len(missing[n]), counts[n]))
     lost = sorted(missing[worst], key=lambda write: write[0])
     examples = [_in_words(step) for _, step in lost[:MOST_EXAMPLES]]
     is_exact = facts.lists.issuperset(earlier[worst])
-    differ = len({frozenset(final.steps) for final in finals}) > 1
-    loss = Loss(len(lost), counts[worst], is_exact, finals[worst].process, examples, differ)
-    return loss, frozenset(n for n, _ in lost)
+    loss = Loss(len(lost), counts[worst], is_exact, transactions[worst].process, examples)
+    evidence = of_transactions([lost[0][0], worst], lost[0][1].key) if lost else None
+    return Losses(loss, frozenset(n for n, _ in lost), evidence)
 
 
 def _before(facts: Facts, final: Transaction, writes: Writes) -> Writes:

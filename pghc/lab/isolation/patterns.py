@@ -1,60 +1,80 @@
-"""Anomalies that need neither a cycle nor a search, so they are also found where values repeat."""
+"""Evidence that needs neither a cycle nor a search, so it is also found where values repeat."""
 
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from itertools import accumulate
 
 from pghc.lab.consistency.search import Pair
-from pghc.lab.isolation.anomalies import Anomaly, Dependency, of_cycle
+from pghc.lab.isolation.evidence import Dependency, Evidence, of_cycle, of_transactions
 from pghc.lab.isolation.facts import INITIAL, Facts
 
 
-def lost_update(facts: Facts) -> Anomaly | None:
+def lost_update(facts: Facts) -> Evidence | None:
     """A value that was read and replaced more often than it was written. It breaks snapshot isolation."""
     replacers: dict[Pair, list[int]] = defaultdict(list)
     for n in sorted(facts.sure):
         for pair in facts.told_reads[n]:
             if pair[0] in facts.effects[n].writes:
                 replacers[pair].append(n)
-    times = {pair: _times_written(facts, pair) for pair, those in replacers.items() if len(those) > 1}
+    times = {pair: facts.times_written(pair) for pair, those in replacers.items() if len(those) > 1}
     found = [pair for pair in times if len(replacers[pair]) > times[pair]]
     if not found:
         return None
     pair = min(found, key=times.__getitem__)
+    key = pair[0]
     if times[pair] > 1:
-        return Anomaly("lost update", tuple(replacers[pair][: times[pair] + 1]), (pair[0],))
+        return of_transactions(replacers[pair][: times[pair] + 1], key)
     one, other, *_ = replacers[pair]
-    return of_cycle("lost update", Dependency(one, other, "rw", pair[0]), Dependency(other, one, "rw", pair[0]))
+    missed = {one: Dependency(one, other, "rw", key), other: Dependency(other, one, "rw", key)}
+    for order in (_order_in_reads, _order_in_time):
+        for first, second in ((one, other), (other, one)):
+            if known := order(facts, first, second, key):
+                overwritten, *premises = known
+                return of_cycle(sorted([missed[second], overwritten]), premises)
+    return of_cycle(list(missed.values()))
 
 
-def _times_written(facts: Facts, pair: Pair) -> int:
-    writes = len(facts.writers.get(pair, ()))
-    return writes + 1 if facts.initial.get(pair[0]) == pair[1] else writes
+def _order_in_reads(facts: Facts, first: int, second: int, key: Hashable) -> list[Dependency]:
+    """If a read shows that the two writers came in this order: their ww edge, and then its premises."""
+    if key in facts.lists and facts.read_in_order(first, second, key):
+        return [Dependency(first, second, "ww", key)]
+    direct = facts.dependencies.get((first, second))
+    if direct and direct.why != "rw" and direct.key != key:
+        return [Dependency(first, second, "ww", key, (first, second)), direct]
+    last = key, facts.effects[second].writes[key]
+    for n in facts.finals:
+        has_seen_second = last in facts.told_reads[n] and facts.sources(last, n) == [second]
+        if has_seen_second and facts.ends[first] < facts.transactions[n].invoked:
+            return [Dependency(first, second, "ww", key, (first, n)), Dependency(first, n, "final")]
+    return []
 
 
-def non_repeatable_read(facts: Facts) -> Anomaly | None:
-    """A transaction that has read two values of one key before it changed it. That breaks snapshot isolation."""
+def _order_in_time(facts: Facts, first: int, second: int, key: Hashable) -> list[Dependency]:
+    """As `_order_in_reads`, if one writer ended before the other began."""
+    if facts.ends[first] < facts.transactions[second].invoked:
+        return [Dependency(first, second, "ww", key, (first, second)), Dependency(first, second, "real time")]
+    return []
+
+
+def non_repeatable_read(facts: Facts) -> Evidence | None:
+    """A transaction that has found two values of one key, apart from its own. That breaks snapshot isolation."""
     for n in sorted(facts.sure):
-        first: dict[Hashable, Hashable] = {}
-        changed = set()
-        for op, key, value in facts.transactions[n].steps:
-            if op != "read":
-                changed.add(key)
-            elif key not in changed and first.setdefault(key, value) != value and facts.is_changing(key):
-                return Anomaly("non-repeatable read", (*_only_source(facts, n, key, value), n), (key,))
+        if pairs := facts.twice_read(n):
+            key = pairs[0][0]
+            possible = (facts.sources(pair, n) for pair in pairs)
+            writers = [sources[0] for sources in possible if len(sources) == 1 and sources != [INITIAL]]
+            for writer in writers:
+                missed = Dependency(n, writer, "rw", key)
+                if facts.dependencies.get((n, writer)) == missed:
+                    return of_cycle(sorted([Dependency(writer, n, "wr", key), missed]))
+            return of_transactions([*writers, n], key)
     return None
 
 
-def _only_source(facts: Facts, reader: int, key: Hashable, value: Hashable) -> list[int]:
-    last = value[-1] if key in facts.lists and isinstance(value, tuple) and value else value
-    sources = facts.sources((key, last), reader)
-    return sources if len(sources) == 1 and sources != [INITIAL] else []
-
-
-def stale_read(facts: Facts) -> Anomaly | None:
-    """A read that began after a write, which began after each possible source of the read had ended."""
+def stale_read(facts: Facts, readers: Iterable[int]) -> Evidence | None:
+    """One of these readers began after a write, which began after each possible source of the read had ended."""
     transactions, ends = facts.transactions, facts.ends
     changes: dict[Hashable, list[int]] = defaultdict(list)  # by key, in the order of their ends
     for n in sorted(facts.sure, key=ends.__getitem__):
@@ -62,15 +82,18 @@ def stale_read(facts: Facts) -> Anomaly | None:
             changes[key].append(n)
     last_begun = {key: list(accumulate(those, max)) for key, those in changes.items()}  # numbers follow the starts
     last_end = {pair: list(accumulate((ends[n] for n in those), max)) for pair, those in facts.writers.items()}
-    for n in sorted(facts.sure):
+    for n in readers:
         began: float = transactions[n].invoked
-        for pair in facts.effects[n].reads:
+        for pair in facts.told_reads[n]:
             key = pair[0]
             ended = bisect_left(changes[key], began, key=ends.__getitem__)
             if not ended:
                 continue
             sources = bisect_right(facts.writers.get(pair, ()), ends[n], key=lambda m: transactions[m].invoked)
             missed = last_begun[key][ended - 1]
+            if not (sources or facts.initial.get(key) == pair[1]):
+                continue  # it has read the future, and not the past
             if transactions[missed].invoked > (last_end[pair][sources - 1] if sources else -math.inf):
-                return of_cycle("stale read", Dependency(missed, n, "real time"), Dependency(n, missed, "rw", key))
+                after = Dependency(missed, n, "final" if transactions[n].final else "real time")
+                return of_cycle([after, Dependency(n, missed, "rw", key)])
     return None

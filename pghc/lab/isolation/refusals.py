@@ -7,6 +7,7 @@ from typing import Any
 from pghc.errors import BadInput
 from pghc.lab.consistency.final_reads import check_finals
 from pghc.lab.consistency.operations import MOST_OPERATIONS, MOST_VALUES, are_names, history_is_full, is_time
+from pghc.lab.consistency.outcomes import OUTCOMES
 from pghc.lab.consistency.values import as_text, frozen
 from pghc.lab.isolation.transactions import Step, Transaction, Values, shown, shown_key
 
@@ -86,17 +87,19 @@ def _remedy_for(transaction: object) -> str:
     if not isinstance(transaction, Transaction):
         return "Give each as Transaction(process, steps, invoked, answered, outcome)."
     fields: Sequence[Any] = transaction  # a user's, of any type
-    process, steps, invoked, answered, outcome, _, final = fields
+    process, steps, invoked, answered, outcome, _, final, abandoned = fields
     if not are_names([process]):
         return "Name its process by a string."
     if not isinstance(steps, tuple | list) or not all(map(_is_step, steps)):
         return 'Give its steps as a list of triples, such as [("read", "n", 0), ("write", "n", 1)].'
-    if outcome not in ("committed", "failed", "unknown"):
+    if outcome not in OUTCOMES:
         return 'Its outcome must be "committed", "failed" or "unknown".'
     if not is_time(invoked) or not (answered is None if outcome == "unknown" else is_time(answered)):
         return 'Give its times as finite numbers. If the outcome is "unknown", answered is None instead of a time.'
     if answered is not None and answered < invoked:
         return "It is answered before it is invoked. Take all times from one clock."
+    if abandoned is not None and not (is_time(abandoned) and abandoned >= invoked):
+        return "It is abandoned at a time after it is invoked, or else abandoned is None."
     if final and any(op != "read" for op, _, _ in steps):
         return "A final read only reads."
     return ""
@@ -201,7 +204,8 @@ class _Writes:
             return
         if value in written:
             what = f"{transaction.process} {read}, which only the same transaction writes, and later"
-            raise BadInput(what, "Tell the read of the old value, and then the write of the new one.")
+            remedy = "If that is the key's first value, give it in `initial`. If not, tell the read of the old value."
+            raise BadInput(what, remedy)
         raise unwritten(transaction, key, value, next(iter(written), None) if first is None else first)
 
 

@@ -3,7 +3,8 @@
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Literal, NamedTuple
 
-Outcome = Literal["committed", "failed", "unknown"]
+from pghc.lab.consistency.outcomes import Outcome
+
 Values = Mapping[Hashable, Hashable]
 
 _ITEMS_SHOWN, _LETTERS_SHOWN, _STEPS_SHOWN = 8, 30, 6
@@ -39,7 +40,8 @@ class Transaction(NamedTuple):
 
     ``steps``: triples of "read", "write" or "append", a key and a value, in the order in which they happened.
     ``outcome``: "committed", "failed" or "unknown". For the last, ``answered`` is None. ``error``: why it is not known
-    to have committed. ``final``: whether it is a final read, as in `History.transaction`.
+    to have committed. ``final``: whether it is a final read, as in `TransactionHistory.transaction`.
+    ``abandoned``: when the client stopped waiting for an unknown outcome. Only the timeline uses it.
     """
 
     process: str
@@ -49,6 +51,7 @@ class Transaction(NamedTuple):
     outcome: Outcome = "committed"
     error: str = ""
     final: bool = False
+    abandoned: int | None = None
 
     def __str__(self) -> str:
         return f"{self.process} {', '.join(in_words(self.steps)) or 'did nothing'}"

@@ -1,68 +1,48 @@
 """The checker's result: which levels a history of transactions kept, and why it kept no more, also as text."""
 
-import html
-from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Self
+from dataclasses import dataclass, replace
+from typing import Self
 
 from pghc.cluster.faults.recent import RecentFault
 from pghc.host.wording import capitalized, listed
 from pghc.lab.consistency.final_reads import Loss
-from pghc.lab.isolation.anomalies import MEANINGS, Anomaly, Dependency
+from pghc.lab.consistency.outcomes import ENDINGS, Outcome, counted
+from pghc.lab.consistency.reports import Report, first_sentence, indented, with_article
+from pghc.lab.isolation.anomalies import Anomaly
+from pghc.lab.isolation.evidence import MOST_SHOWN, Dependency, Evidence
+from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.levels import LEVELS, Level
-from pghc.lab.isolation.transactions import Step, Transaction, Values, in_words, shown_key
-
-#: A violation may have more transactions, but a text or a figure shows only so many.
-MOST_SHOWN = 8
+from pghc.lab.isolation.reasons import reason_of
+from pghc.lab.isolation.transactions import Step, Transaction, Values, in_words
 
 
 @dataclass(frozen=True)
 class Violation:
     """A few transactions that break the level ``promise`` together. ``anomaly``: its name, or empty if it has none.
 
-    ``transactions``: by their numbers, with only the steps that matter. ``dependencies``: which must come before which,
-    and why. These form a cycle, except for a dirty read, and there are none if the anomaly needs none.
+    ``title``: the name with Adya's class, and what it means. ``transactions``: by their numbers, with only the steps
+    that matter. ``dependencies``: which must come before which. These form a cycle, except for a dirty read, and there
+    are none if the anomaly needs none. ``premises``: the dependencies from which the derived ones follow.
+    ``reasons``: for each of both, why it holds.
     """
 
     promise: Level
     anomaly: str
+    title: str
     transactions: Mapping[int, Transaction]
     dependencies: tuple[Dependency, ...]
+    premises: tuple[Dependency, ...]
+    reasons: Mapping[Dependency, str]
 
     @classmethod
-    def of(cls, level: Level, anomaly: Anomaly, history: Sequence[Transaction]) -> Self:
-        keys = set(anomaly.keys)
-        those = {n: history[n]._replace(steps=_about(keys, history[n].steps)) for n in anomaly.numbers}
-        return cls(level, anomaly.name, those, anomaly.dependencies)
-
-    @property
-    def title(self) -> str:
-        """The anomaly's name with Adya's, and what it means."""
-        code, meaning = MEANINGS[self.anomaly]
-        name = f"{self.anomaly} ({code})" if code else self.anomaly
-        return capitalized(f"{name}: {meaning}" if name else meaning)
-
-    def reason(self, dependency: Dependency) -> str:
-        """Why the dependency's first transaction must come before the other."""
-        earlier, later, why, key = dependency
-        if why in ("process", "real time"):
-            return f"T{earlier} ended before T{later} began"
-        if why == "rw":
-            return f"T{earlier} did not see T{later}'s {self._change(later, key).as_noun}"
-        change = self._change(earlier, key)
-        if why == "wr":
-            return f"T{later} saw T{earlier}'s {change.as_noun}"
-        return f"T{later} changed {shown_key(key)} after T{earlier}'s {change.as_noun}"
-
-    def _change(self, n: int, key: Hashable) -> Step:
-        """The last change of this key by this transaction. In a dirty read, it is the one that was read."""
-        changes = [step for step in self.transactions[n].steps if step.op != "read" and step.key == key]
-        if self.anomaly in ("aborted read", "intermediate read"):
-            read = [step.value for step in [*self.transactions.values()][-1].steps if step.op == "read"]
-            values = {*read, *(value for each in read if isinstance(each, tuple) for value in each)}
-            changes = [step for step in changes if step.value in values][:1] or changes
-        return changes[-1]
+    def of(cls, level: Level, anomaly: Anomaly, evidence: Evidence, facts: Facts) -> Self:
+        keys, history = set(evidence.keys), facts.transactions
+        those = {n: history[n]._replace(steps=_about(keys, history[n].steps)) for n in evidence.numbers}
+        name = f"{anomaly.name} ({anomaly.code})" if anomaly.code else anomaly.name
+        title = capitalized(f"{name}: {anomaly.sentence}" if name else anomaly.sentence)
+        reasons = {each: reason_of(facts, each) for each in (*evidence.premises, *evidence.dependencies)}
+        return cls(level, anomaly.name, title, those, evidence.dependencies, evidence.premises, reasons)
 
     def lines(self) -> list[str]:
         """A line for each transaction, and one for each dependency."""
@@ -70,14 +50,30 @@ class Violation:
         lines = [f"T{n}: {_with_outcome(self.transactions[n])}" for n in shown]
         if len(self.transactions) > len(shown):
             lines.append(f"{len(self.transactions) - len(shown):,} more transactions are marked in the table")
-        if self.dependencies and any(self.transactions[n].outcome == "unknown" for n in shown):
-            lines.append("A transaction without an answer has committed if a committed one has read its write")
-        for each in self.dependencies[:MOST_SHOWN]:
-            lines.append(f"T{each.earlier} must come before T{each.later}, because {self.reason(each)}")
+        if len(self.dependencies) > 1 and any(self.transactions[n].outcome == "unknown" for n in shown):
+            lines.append("A transaction with an unknown outcome has committed if a committed one has read its write")
+        if self.premises:
+            lines += [*self.orders(self.premises), "With that, the following orders form a cycle"]
+        return lines + self.orders(self.dependencies) + self.remarks
+
+    def orders(self, those: Sequence[Dependency]) -> list[str]:
+        """A line for each of the first dependencies, with its reason."""
+        lines = []
+        for each in those[:MOST_SHOWN]:
+            lines.append(f"T{each.earlier} must come before T{each.later}, because {self.reasons[each]}")
+        if len(those) > MOST_SHOWN:
+            lines.append(f"{len(those) - MOST_SHOWN:,} more such steps are in `why_no_more.reasons`")
         return lines
 
+    @property
+    def remarks(self) -> list[str]:
+        """Two rw edges in a row usually mean write skew, so a lost update with that shape needs an explanation."""
+        if self.anomaly == "lost update" and [each.why for each in self.dependencies] == ["rw", "rw"]:
+            return ["Whichever write came last, its ww edge forms a cycle with one of these rw edges"]
+        return []
+
     def __str__(self) -> str:
-        return "\n  ".join([f"{self.title}.", *self.lines()])
+        return indented(self.title, self.lines())
 
 
 def _about(keys: set[Hashable], steps: Sequence[Step]) -> tuple[Step, ...]:
@@ -85,12 +81,12 @@ def _about(keys: set[Hashable], steps: Sequence[Step]) -> tuple[Step, ...]:
 
 
 def _with_outcome(transaction: Transaction) -> str:
-    ending = {"committed": "", "failed": ", and failed", "unknown": ", and got no answer"}[transaction.outcome]
+    ending = " in a final read" if transaction.final else ENDINGS[transaction.outcome]
     return f"{transaction.process} {', '.join(in_words(transaction.steps))}{ending}"
 
 
 @dataclass(frozen=True, repr=False)
-class Levels:
+class Levels(Report):
     """Which levels a history kept. `pghc.Isolation` describes the fields."""
 
     transactions: tuple[Transaction, ...]
@@ -100,6 +96,13 @@ class Levels:
     loss: Loss | None
     losers: frozenset[int]
     faults: tuple[RecentFault, ...] = ()
+    doubt: str = ""
+    remedy: str = ""
+
+    def in_doubt(self, doubt: str) -> Self:
+        """The same verdict without any level that is kept, because the history lacks what could have broken it."""
+        levels = {level: False if is_kept is False else None for level, is_kept in self.levels.items()}
+        return replace(self, levels=levels, doubt=doubt)
 
     @property
     def strongest(self) -> str:
@@ -124,56 +127,35 @@ class Levels:
         return self.loss.lost if self.loss else None
 
     @property
-    def counts(self) -> dict[str, int]:
+    def counts(self) -> dict[Outcome, int]:
         """How many transactions have "committed", have "failed", and have an "unknown" outcome."""
-        counts = Counter(each.outcome for each in self.transactions)
-        return {outcome: counts[outcome] for outcome in ("committed", "failed", "unknown")}
+        return counted(each.outcome for each in self.transactions)
 
     @property
     def summary(self) -> str:
-        """The verdict in one sentence, without its full stop. Lost data comes before all else."""
-        return capitalized(str(self.loss)) if self.lost else self._levels_in_words()
-
-    def _levels_in_words(self) -> str:
-        kept = [_keeping(level) for level in LEVELS if self.levels[level]][:1]
-        broken = [_breaking(self.why_no_more)] if self.why_no_more else []
-        known = f"The history {', but '.join(kept + broken)}"
-        if not self.unknown:
-            return known
-        unknown = f"is unknown whether the history {listed(map(_keeping, self.unknown), 'or')}"
-        return f"{known}, and it {unknown.replace('the history', 'it')}" if kept or broken else f"It {unknown}"
-
-    def _notes(self) -> list[str]:
-        counts = self.counts
-        notes = [f"Transactions: {listed(f'{count:,} {outcome}' for outcome, count in counts.items())}."]
-        if self.loss:
-            notes += [f"{capitalized(note)}." for note in self.loss.notes]
-        if self.unknown:
-            notes.append("For a definite verdict, read each key before you write it, and never write a value twice.")
-        return notes
+        """The verdict in one sentence, without its full stop. Lost data and copies that differ come before all else."""
+        return self._sentences()[0]
 
     def _sentences(self) -> list[str]:
-        return [f"{self.summary}.", f"{self._levels_in_words()}."] if self.lost else [f"{self.summary}."]
+        why = self.why_no_more
+        kept = [_keeping(level) for level in LEVELS if self.levels[level]]
+        unknown = listed(map(_keeping, self.unknown), "or")
+        levels = first_sentence(kept[0] if kept else "", _breaking(why) if why else "", unknown, self.doubt)
+        return [capitalized(str(self.loss)), levels] if self.loss and self.loss.is_harm else [levels]
+
+    def _notes(self) -> list[str]:
+        counts = listed(f"{count:,} {outcome}" for outcome, count in self.counts.items())
+        notes = [f"Transactions: {counts}", *(self.loss.notes if self.loss else ())]
+        if not self.doubt:
+            return [*notes, self.remedy] if self.remedy else notes
+        errors = [each.error for each in self.transactions if each.error]
+        return [*notes, f"The last error was “{errors[-1]}”"] if errors else notes
+
+    def _violation(self) -> tuple[str, list[str]] | None:
+        return self.why_no_more and (self.why_no_more.title, self.why_no_more.lines())
 
     def __bool__(self) -> bool:
         return all(self.levels.values())
-
-    def __str__(self) -> str:
-        evidence = [str(self.why_no_more)] if self.why_no_more else []
-        return "\n".join([*self._sentences(), *evidence, *self._notes()])
-
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__}: {self.summary}>"
-
-    def _repr_pretty_(self, printer: Any, _cycle: bool) -> None:
-        printer.text(str(self))
-
-    def _repr_html_(self) -> str:
-        parts = [f"<p><b>{html.escape(' '.join(self._sentences()))}</b></p>"]
-        if why := self.why_no_more:
-            items = "".join(f"<li>{html.escape(line)}</li>" for line in why.lines())
-            parts.append(f"<p>{html.escape(why.title)}.</p><ul>{items}</ul>")
-        return "".join([*parts, f"<p>{html.escape(' '.join(self._notes()))}</p>"])
 
 
 def _keeping(level: Level) -> str:
@@ -183,8 +165,4 @@ def _keeping(level: Level) -> str:
 def _breaking(violation: Violation) -> str:
     level = violation.promise
     text = f"is not {level}" if "serializable" in level else f"breaks {level}"
-    if not violation.anomaly:
-        return text
-    is_countable = violation.anomaly not in ("write skew", "read skew", "circular information flow")
-    article = ("an " if violation.anomaly[0] in "aeiou" else "a ") if is_countable else ""
-    return f"{text}: it has {article}{violation.anomaly}"
+    return f"{text}: it has {with_article(violation.anomaly)}" if violation.anomaly else text

@@ -51,9 +51,13 @@ def calls(judged: Mapping[str, Promises], heading: str = "") -> Plot:
         or_lost = ", or a lost write" if any(kept.lost for kept in judged.values()) else ""
         red = Line2D([], [], color=RED, linewidth=5, label=f"a read that breaks a guarantee{or_lost}")
         legend_below(plot, handles=[red])
-    description = "; ".join(f"{name}: {kept}" for name, kept in judged.items())
+    description = " ".join(f"{name}: {_in_one_line(kept)}" for name, kept in judged.items())
     alt = f"Calls and answers in the order of time, what contradicts in red. {description}"
     return plot.state(heading or _calls_heading(judged), alt)
+
+
+def _in_one_line(kept: Promises) -> str:
+    return f"{kept.heading}. {kept.why_no_more.explanation}." if kept.why_no_more else f"{kept.heading}."
 
 
 def _excerpt(kept: Promises) -> Sequence[Operation]:
@@ -68,7 +72,7 @@ def _excerpt(kept: Promises) -> Sequence[Operation]:
 
 def _panel_title(name: str, kept: Promises, drawn: int) -> str:
     text = f"{name}: {kept.summary}"
-    if kept.why_no_more and kept.strongest in MODELS and not kept.lost:
+    if kept.why_no_more and kept.strongest in MODELS and not (kept.loss and kept.loss.is_harm):
         text += f", not {kept.why_no_more.promise}"
     if drawn < len(kept.operations):
         text += f" ({drawn} of {len(kept.operations):,} operations are drawn)"

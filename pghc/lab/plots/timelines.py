@@ -9,6 +9,8 @@ from matplotlib.patches import Patch
 
 from pghc.cluster.faults.recent import RecentFault
 from pghc.host.wording import listed
+from pghc.lab.consistency.operations import Operation
+from pghc.lab.consistency.outcomes import Outcome
 from pghc.lab.consistency.verdict import Promises, telling
 from pghc.lab.isolation.verdict import Levels
 from pghc.lab.plots.base import Plot, bands, bare, check_count, legend_below
@@ -19,14 +21,23 @@ MOST_LANES = 100
 #: Further faults are only shaded.
 MOST_NAMED = 16
 
-Fate = Literal["succeeded", "failed", "no answer", "in the violation", "lost"]
+Fate = Outcome | Literal["in the violation", "lost"]
 
 
 class _Call(NamedTuple):
-    """A call or a transaction. One without an answer ends where it begins."""
+    """A call or a transaction. It ends with its answer, or when the client gave up. None if neither is known."""
 
     process: str
     is_write: bool
+    begin: float
+    end: float | None
+    fate: Fate
+
+
+class _Bar(NamedTuple):
+    """A call in the units of the figure."""
+
+    height: float
     begin: float
     end: float
     fate: Fate
@@ -42,9 +53,9 @@ class _Style(NamedTuple):
 
 
 _STYLES: dict[Fate, _Style] = {
-    "succeeded": _Style(PLAIN, 3, "|", 7),
+    "committed": _Style(PLAIN, 3, "|", 7),
     "failed": _Style(GREY, 1, "x", 6),
-    "no answer": _Style(INK, 0, "$?$", 8),
+    "unknown": _Style(INK, 1, "$?$", 8),
     "lost": _Style(RED, 3, "v", 7),
     "in the violation": _Style(RED, 5, "o", 8),
 }
@@ -54,50 +65,61 @@ _APART = 0.17
 _FAULT_ROW = 0.42
 
 
-def of_operations(kept: Promises, heading: str) -> Plot:
+def of_operations(kept: Promises) -> Plot:
     """See `pghc.Kept.timeline`."""
-    fates: dict[object, Fate] = dict.fromkeys(kept.operations, "succeeded")
-    fates |= {each: "no answer" for each in kept.operations if each.answered is None}
+    fates: dict[Operation, Fate] = dict.fromkeys(kept.operations, "committed")
+    fates |= {each: "unknown" for each in kept.operations if each.answered is None}
     fates |= {each.operation: each.outcome for each in kept.failures}
     fates |= dict.fromkeys(telling(kept.why_no_more.operations) if kept.why_no_more else (), "in the violation")
     fates |= dict.fromkeys(kept.lost_writes, "lost")
-    operations = dict.fromkeys([*kept.operations, *(each.operation for each in kept.failures)])
-    calls = [
-        _Call(each.process, each.op != "read", each.invoked, each.answered or each.invoked, fates[each])
-        for each in operations
-    ]
-    return _timeline(calls, kept.faults, heading, "writes above each line, reads below")
+    abandoned = {each.operation: each.abandoned for each in kept.failures}
+    calls = []
+    for each, fate in fates.items():
+        end = abandoned.get(each) if each.answered is None else each.answered
+        calls.append(_Call(each.process, each.op != "read", each.invoked, end, fate))
+    return _timeline(calls, kept.faults, kept.heading, "writes above each line, reads below")
 
 
 def of_transactions(verdict: Levels) -> Plot:
     """See `pghc.Isolation.timeline`."""
-    by_outcome: dict[str, Fate] = {"committed": "succeeded", "failed": "failed", "unknown": "no answer"}
-    fates = {n: by_outcome[each.outcome] for n, each in enumerate(verdict.transactions)}
+    fates: dict[int, Fate] = {n: each.outcome for n, each in enumerate(verdict.transactions)}
     fates |= dict.fromkeys(verdict.why_no_more.transactions if verdict.why_no_more else (), "in the violation")
     fates |= dict.fromkeys(verdict.losers, "lost")
     calls = []
     for n, each in enumerate(verdict.transactions):
         is_write = any(step.op != "read" for step in each.steps)
-        calls.append(_Call(each.process, is_write, each.invoked, each.answered or each.invoked, fates[n]))
+        end = each.abandoned if each.answered is None else each.answered
+        calls.append(_Call(each.process, is_write, each.invoked, end, fates[n]))
     return _timeline(
         calls, verdict.faults, verdict.summary, "above each line the transactions that write, below it the others"
     )
 
 
+def _bars(calls: Sequence[_Call], lanes: Sequence[str], first: float, last: float, unit: float) -> list[_Bar]:
+    """A call whose end is not known lasts until the next one of its process, or until the end of the history."""
+    lane_of = {process: -index for index, process in enumerate(lanes)}
+    following: dict[str, float] = {}
+    bars = []
+    for call in sorted(calls, key=lambda call: call.begin, reverse=True):
+        end = following.get(call.process, last) if call.end is None else call.end
+        following[call.process] = call.begin
+        height = lane_of[call.process] + (_APART if call.is_write else -_APART)
+        bars.append(_Bar(height, (call.begin - first) / unit, (end - first) / unit, call.fate))
+    return bars[::-1]
+
+
 def _timeline(calls: Sequence[_Call], faults: Sequence[RecentFault], heading: str, layout: str) -> Plot:
     lanes = sorted({call.process for call in calls}, key=str)
     check_count(len(lanes), MOST_LANES, "processes", "Give all calls of one client the same name.")
-    first, last = min(call.begin for call in calls), max(call.end for call in calls)
+    first, last = min(call.begin for call in calls), max(call.end or call.begin for call in calls)
     unit, nanoseconds = ("seconds", 1e9) if last - first > 2e9 else ("milliseconds", 1e6)
-    scaled = [
-        call._replace(begin=(call.begin - first) / nanoseconds, end=(call.end - first) / nanoseconds) for call in calls
-    ]
+    bars = _bars(calls, lanes, first, last, nanoseconds)
     length = (last - first) / nanoseconds or 1
     top = 0.5 + _FAULT_ROW * min(len(faults), MOST_NAMED)  # in lanes
     plot = Plot(9, 1.9 + 0.5 * (len(lanes) + top))
     axes = plot.subplots()
     for fate in _STYLES:
-        _draw_calls(axes, [call for call in scaled if call.fate == fate], lanes)
+        _draw_calls(axes, [bar for bar in bars if bar.fate == fate])
     spans = [
         (max(each.begin - first, 0) / nanoseconds, min((each.end - first) / nanoseconds, length), each.name)
         for each in faults
@@ -127,14 +149,12 @@ def _draw_faults(axes: Axes, spans: Sequence[tuple[float, float, str]], length: 
         write(axes, name, (end if is_late else begin, height), (0, 3), FINE, ha="right" if is_late else "left")
 
 
-def _draw_calls(axes: Axes, calls: Sequence[_Call], lanes: Sequence[str]) -> None:
+def _draw_calls(axes: Axes, bars: Sequence[_Bar]) -> None:
     """Draw calls of one fate. Two artists draw all, so thousands of them are quick."""
-    if not calls:
+    if not bars:
         return
-    colour, width, marker, size = _STYLES[calls[0].fate]
-    lane_of = {process: -index for index, process in enumerate(lanes)}
-    heights = [lane_of[call.process] + (_APART if call.is_write else -_APART) for call in calls]
-    ends = [call.end for call in calls]
-    axes.hlines(heights, [call.begin for call in calls], ends, color=colour, linewidth=points(width))
-    label = f"{calls[0].fate} ({len(calls):,})"
+    colour, width, marker, size = _STYLES[bars[0].fate]
+    heights, begins, ends, _ = zip(*bars, strict=True)
+    axes.hlines(heights, begins, ends, color=colour, linewidth=points(width))
+    label = f"{bars[0].fate} ({len(bars):,})"
     axes.plot(ends, heights, linestyle="none", marker=marker, markersize=size, color=colour, label=label)

@@ -1,19 +1,21 @@
 """The transactions of a violation as boxes in a ring, with an arrow for each dependency."""
 
 import math
-from textwrap import fill
+from textwrap import fill, wrap
 
 from matplotlib.axes import Axes
 
-from pghc.lab.isolation.anomalies import Dependency
+from pghc.lab.isolation.evidence import MOST_SHOWN, Dependency
 from pghc.lab.isolation.transactions import Transaction, in_words
-from pghc.lab.isolation.verdict import MOST_SHOWN, Levels, Violation
+from pghc.lab.isolation.verdict import Levels, Violation
 from pghc.lab.plots.base import Plot, Position, arrow, box, title
 from pghc.lab.plots.colours import INK, PLAIN, RED
 from pghc.lab.plots.labels import FINE, TEXT, cut_off, write
 
 #: In inches: a box's width, the distance of a column from the middle, a line of text, and the space between two rows.
 _WIDTH, _COLUMN, _LINE, _GAP = 2.9, 2.85, 0.2, 0.95
+#: The space around the boxes, in inches.
+_MARGIN = 0.3
 _LETTERS = 38
 
 
@@ -23,11 +25,23 @@ def cycle(verdict: Levels) -> Plot:
     assert violation
     texts = {n: _lines(each) for n, each in list(violation.transactions.items())[:MOST_SHOWN]}
     height = _LINE * (max(map(len, texts.values())) + 1) + 0.25
-    places = dict(zip(texts, _ring(len(texts), height + _GAP), strict=True))
+    in_cycle = {n for each in violation.dependencies for n in (each.earlier, each.later)} or set(texts)
+    ring, others = [n for n in texts if n in in_cycle], [n for n in texts if n not in in_cycle]
+    places = dict(zip(ring, _ring(len(ring), height + _GAP), strict=True))
     depth = -min(place.y for place in places.values())
-    plot = Plot(9, depth + height + 1.9)
+    for index, n in enumerate(others):  # the transactions of the premises, in rows of two
+        places[n] = Position(
+            _COLUMN if index % 2 else -_COLUMN, -depth - (height + _MARGIN) * (1 + index // 2) - _MARGIN
+        )
+    bottom = min(place.y for place in places.values()) - height / 2 - _MARGIN
+    notes = _notes(violation)
+    if notes and len(places) == 2:
+        bottom -= _MARGIN  # the reason of the lower arrow
+    plot = Plot(9, height / 2 - bottom + _LINE * len(notes) + 1.6)
     axes = plot.subplots()
-    axes.set(xlim=(-4.4, 4.4), ylim=(-depth - height / 2 - 0.3, height / 2 + 0.3))
+    axes.set(xlim=(-4.4, 4.4), ylim=(bottom - _LINE * len(notes), height / 2 + _MARGIN))
+    for index, note in enumerate(notes):
+        write(axes, note, (-4.3, bottom - _LINE * index), (0, 0), FINE, va="top")
     axes.set_axis_off()
     for n, place in places.items():
         _draw_transaction(axes, f"T{n}: {violation.transactions[n].process}", texts[n], place, height)
@@ -39,8 +53,18 @@ def cycle(verdict: Levels) -> Plot:
 
 
 def _lines(transaction: Transaction) -> list[str]:
-    ending = {"committed": [], "failed": ["failed"], "unknown": ["got no answer"]}[transaction.outcome]
-    return [cut_off(line, _LETTERS) for line in in_words(transaction.steps)] + ending
+    lines = [cut_off(line, _LETTERS) for line in in_words(transaction.steps)]
+    if transaction.outcome != "committed":
+        return [*lines, f"outcome: {transaction.outcome}"]
+    return [*lines, "in a final read"] if transaction.final else lines
+
+
+def _notes(violation: Violation) -> list[str]:
+    """The lines under the boxes: the premises of derived arrows, and any remark."""
+    notes = [*violation.orders(violation.premises), *violation.remarks]
+    if violation.premises:
+        notes.insert(0, "The arrows rest on this:")
+    return [line for note in notes for line in wrap(note, 125, subsequent_indent="    ")]
 
 
 def _ring(count: int, row: float) -> list[Position]:
@@ -79,7 +103,7 @@ def _draw_dependency(
     head = Position(end.x - share * dx, end.y - share * dy + shift)
     arrow(axes, tail, head, RED, linewidth=2, shrinkA=2, shrinkB=2, mutation_scale=16)
     middle = Position((tail.x + head.x) / 2, (tail.y + head.y) / 2)
-    reason = violation.reason(dependency)
+    reason = violation.reasons[dependency]
     text = f"{dependency.why}: {reason}"
     if not dy:
         write(

@@ -84,10 +84,7 @@ def test_a_write_that_postgres_has_refused_or_that_changed_nothing_has_failed(db
         assert history.write("Bob", 3, lambda: hasty.execute("insert into item select 3 from pg_sleep(60)")) is False
     read(history, "Bob", db[US])
     kept = history.decide()
-    assert (
-        str(kept) == "linearizable; 2 operations were judged as reads and unconditional writes of one set, "
-        "3 failed, and 0 got no answer"
-    )
+    assert (bool(kept), kept.counts) == (True, {"committed": 2, "failed": 3, "unknown": 0})
     errors = [error.partition(":")[0] for error in kept.table().query("outcome == 'failed'").error]
     assert errors == ["UniqueViolation", "no row was changed", "QueryCanceled"]
 
@@ -101,8 +98,8 @@ def test_a_write_whose_session_ends_may_have_happened_and_here_it_has(db):
         assert read(history, "Alice", doomed) is None
     assert read(history, "Bob", db[US]) == (1,)
     kept = history.decide()
-    assert kept
-    assert kept.table().outcome.tolist() == ["no answer", "no answer", "ok", "no answer"]
+    assert not kept.broken
+    assert kept.table().outcome.tolist() == ["unknown", "unknown", "committed", "unknown"]
 
 
 def test_a_write_that_is_still_in_flight_is_judged_as_one_without_an_answer(db):
@@ -116,7 +113,7 @@ def test_a_write_that_is_still_in_flight_is_judged_as_one_without_an_answer(db):
         pool.submit(history.write, "Alice", 1, slow)
         try:
             until("Bob reads the row", partial(read, history, "Bob", db[US]))
-            assert history.decide()
+            assert not history.decide().broken
         finally:
             may_answer.set()
 
@@ -167,7 +164,21 @@ def test_a_result_that_does_not_tell_the_outcome_is_refused_and_blames_no_server
     with pytest.raises(BadInput, match=said):
         history.write("Alice", 1, lambda: write(db))
     read(history, "Alice", db[US])
-    assert history.decide()
+    assert not history.decide().broken
+
+
+def test_each_answer_of_kazoo_acknowledges_a_write(db):
+    zookeeper, history = db.zookeeper(US), History("set")
+    transaction = zookeeper.transaction()
+    transaction.create("/c"), transaction.set_data("/c", b"1"), transaction.delete("/c")
+    calls = [
+        lambda: zookeeper.create("/a"),
+        lambda: zookeeper.create("/b", include_data=True),
+        lambda: zookeeper.set("/a", b"1"),
+        lambda: zookeeper.delete("/a"),
+        transaction.commit,
+    ]
+    assert [history.write("Alice", n, call) for n, call in enumerate(calls)] == [True] * 5
 
 
 def test_a_value_that_a_failed_write_has_stored_points_to_the_rule(db):
@@ -176,7 +187,7 @@ def test_a_value_that_a_failed_write_has_stored_points_to_the_rule(db):
     assert history.write("Alice", 1, lambda: db[US].execute(stores)) is False
     history.write("Alice", 3, lambda: db[US].cursor().executemany("insert into item values (%s)", [[3]]))
     read(history, "Alice", db[US])
-    assert "the write of 1 counts as failed (no row was changed)" in str(history.decide())
+    assert "The write of 1 counts as failed (no row was changed)" in str(history.decide())
 
 
 # Transactions

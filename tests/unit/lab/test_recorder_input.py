@@ -5,12 +5,13 @@ from datetime import date
 from decimal import Decimal
 from uuid import UUID
 
+import httpx
 import numpy as np
 import psycopg
 import pytest
 from kazoo.exceptions import BadVersionError, ConnectionLoss
 
-from pghc import History, MaybeCommitted, NotCommitted
+from pghc import History, MaybeCommitted, NotCommitted, ObjectHistory, TransactionHistory
 from pghc.errors import BadInput, Unavailable
 from pghc.lab.consistency import operations
 from pghc.lab.isolation import refusals
@@ -66,7 +67,7 @@ def test_a_result_of_no_clear_meaning_is_refused_and_is_not_judged(kind, result)
 def test_an_error_of_a_fault_is_recorded_and_says_whether_the_write_may_have_happened(error, outcome):
     history = History("list")
     assert history.write("Alice", "a", raising(error)) is outcome
-    history.write("Alice", "b", list)
+    history.write("Alice", "b", lambda: True)
     history.read("Bob", lambda: ["a", "b"])
     assert bool(history.decide()) is (outcome is None)
 
@@ -80,11 +81,10 @@ def test_any_other_error_is_raised_and_recorded(error, judged):
 
 
 def test_an_operation_lasts_from_before_its_call_to_after_it():
-    history, moments = History("set"), []
+    history, moments = History("register"), []
 
     def call():
         moments.append(time.monotonic_ns())
-        return []
 
     history.write("Alice", 1, call)
     history.read("Bob", call)
@@ -101,22 +101,61 @@ def test_a_bad_write_is_refused_before_it_runs():
     assert history.operations == []
 
 
-def test_a_history_whose_reads_or_writes_have_all_failed_gets_no_verdict():
+def test_an_outage_gives_an_unknown_verdict_with_its_counts_and_its_timeline():
     history = History("set")
     history.read("Bob", raising(TimeoutError("too slow")))
-    history.write("Alice", 1, raising(NotCommitted()))
-    with pytest.raises(BadInput, match=r"no read to judge.*too slow"):
-        history.decide()
+    history.write("Alice", 1, raising(NotCommitted("no quorum")))
+    kept = history.decide()
+    assert (bool(kept), kept.strongest) == (False, "unknown")
+    assert str(kept).splitlines() == [
+        "The verdict is unknown, because nothing has committed.",
+        "Calls: 0 committed, 1 failed and 1 unknown.",
+        "The last error was “NotCommitted: no quorum”.",
+    ]
+    assert "1 unknown and 1 failed" in kept.plot().alt
+    assert kept.table().outcome.tolist() == ["unknown", "failed"]
+    assert "✓" not in kept._repr_html_()
     history.read("Bob", list)
-    with pytest.raises(BadInput, match="no add to judge"):
+    assert history.decide().summary == "unknown, because no write was acknowledged"
+
+
+def test_a_violation_during_an_outage_is_still_reported():
+    history = History("set")
+    history.write("Alice", 1, lambda: False)
+    history.read("Bob", lambda: [1])
+    assert history.decide().why_no_more.anomaly == "unwritten value"
+
+
+@pytest.mark.parametrize(("call", "said"), [("read", "no write to judge"), ("write", "no read to judge")])
+def test_a_history_that_has_not_even_tried_both_reads_and_writes_is_refused(call, said):
+    history = History("set")
+    history.read("Bob", list) if call == "read" else history.write("Alice", 1, lambda: True)
+    with pytest.raises(BadInput, match=said):
         history.decide()
+
+
+def test_no_verdict_is_true_until_one_of_the_final_reads_has_succeeded():
+    history = History("set")
+    history.write("Alice", 1, lambda: True)
+    history.read("Bob", lambda: [1])
+    history.read("Bob", raising(psycopg.OperationalError("the server is gone")), final=True)
+    kept = history.decide()
+    assert (bool(kept), kept.strongest, kept.lost) == (False, "unknown", None)
+    assert str(kept).startswith("The verdict is unknown, because no final read has succeeded.")
+    history.read("Bob", lambda: [1], final=True)
+    assert history.decide()
+
+
+def test_each_kind_of_history_has_a_recorder_of_its_own():
+    assert (type(History()), type(History("set"))) == (TransactionHistory, ObjectHistory)
+    assert isinstance(ObjectHistory("set"), History)
 
 
 @pytest.mark.parametrize("value", [b"7", UUID(int=7), Decimal("7.5"), 7.5, date(2027, 1, 7), True])
 @pytest.mark.parametrize("kind", ["set", "register"])
 def test_ordinary_values_work(kind, value):
     history = History(kind)
-    history.write("Alice", value, list)
+    history.write("Alice", value, lambda: True)
     assert history.read("Bob", lambda: value if kind == "register" else [(value,)]) == (value,)
     assert history.decide()
 
@@ -124,7 +163,7 @@ def test_ordinary_values_work(kind, value):
 @pytest.mark.parametrize("read", [b"7", "7"])
 def test_the_same_value_in_another_type_is_refused(read):
     history = History("register")
-    history.write("Alice", 7, list)
+    history.write("Alice", 7, lambda: True)
     history.read("Bob", lambda: read)
     with pytest.raises(BadInput, match="the same type"):
         history.decide()
@@ -139,12 +178,22 @@ def test_a_function_can_say_whether_it_has_written(result, done):
     assert len(history.operations) == (1 if done else 0)
 
 
+@pytest.mark.parametrize(
+    "result", [0, 1, np.int64(1), [], (), [(1,)], (True,), "", "INSERT 0 0", {}, httpx.Response(503)]
+)
+def test_any_other_result_of_a_write_is_refused_and_the_write_may_have_happened(result):
+    history = History("set")
+    with pytest.raises(BadInput, match="return True if it has written, and False if not"):
+        history.write("Alice", 1, lambda: result)
+    assert [each.answered for each in history.operations] == [None]
+
+
 def recorded(kind, *calls):
     """A number is a write, and a list a read. The last read is final."""
     history = History(kind)
     for place, call in enumerate(calls, 1):
         if isinstance(call, int):
-            history.write("Alice", call, list)
+            history.write("Alice", call, lambda: True)
         else:
             history.read("Bob", lambda call=call: call, final=place == len(calls))
     return history.decide()
@@ -153,7 +202,7 @@ def recorded(kind, *calls):
 def test_a_write_that_the_final_read_lacks_is_lost_and_one_that_arrives_late_is_not():
     lost, late = recorded("set", 1, 2, 3, [2], [2]), recorded("set", 1, 2, [], [1, 2])
     assert lost.summary == "data is lost, because the final read of Bob lacks 2 of 3 acknowledged writes"
-    assert "lost: 1 and 3" in str(lost)
+    assert "Lost: 1 and 3" in str(lost)
     assert (lost.lost, lost.table().lost.tolist()) == (2, [True, False, True, False, False])
     assert recorded("set", 1, 2, [1]).why_no_more.anomaly == "lost write"
     assert lost.plot().heading.startswith("Data is lost")
@@ -172,11 +221,11 @@ def test_a_limit_is_met_while_recording_and_the_history_can_still_be_judged(monk
     monkeypatch.setattr(operations, "MOST_VALUES", 1)
     history = History("set")
     history.write("Alice", 0, lambda: False)
-    history.write("Alice", 1, list)
+    history.write("Alice", 1, lambda: True)
     history.read("Bob", lambda: [1])
     with pytest.raises(BadInput, match="more than 1 values"):
         history.read("Bob", lambda: [1])
-    history.write("Alice", 2, list)
+    history.write("Alice", 2, lambda: True)
     with pytest.raises(BadInput, match="more than 3 operations"):
         history.write("Alice", 3, pytest.fail)
     assert history.decide()
@@ -184,7 +233,7 @@ def test_a_limit_is_met_while_recording_and_the_history_can_still_be_judged(monk
 
 def test_a_table_that_was_full_at_first_is_refused_before_it_can_fill_the_memory():
     history = History("set")
-    history.write("Alice", -1, list)
+    history.write("Alice", -1, lambda: True)
     history.read("Bob", lambda: range(100_000))
     with pytest.raises(BadInput, match="100,000 values were read, but never written"):
         history.decide()
@@ -251,15 +300,22 @@ def test_the_limit_of_transactions_is_met_while_recording_and_does_not_count_fai
     assert history.decide()
 
 
-def test_transactions_without_a_committed_read_or_write_get_no_verdict():
+def test_transactions_in_an_outage_get_an_unknown_verdict_with_its_counts_and_its_timeline():
     history = History(initial={"n": 0})
     add_one(history, "Alice", 0, raising(NotCommitted("no quorum")))
-    with pytest.raises(BadInput, match=r"no read has committed.*no quorum"):
-        history.decide()
+    with history.transaction("Bob"):
+        raise TimeoutError("before the first step")
+    verdict = history.decide()
+    assert (bool(verdict), verdict.strongest) == (False, "unknown")
+    assert str(verdict).splitlines() == [
+        "The verdict is unknown, because nothing has committed.",
+        "Transactions: 0 committed, 2 failed and 0 unknown.",
+        "The last error was “TimeoutError: before the first step”.",
+    ]
+    assert "2 failed" in verdict.plot().alt
     with history.transaction("Bob") as t:
         t.read("n", 0)
-    with pytest.raises(BadInput, match="no write has committed"):
-        history.decide()
+    assert history.decide().summary == "The verdict is unknown, because no write was acknowledged"
 
 
 @pytest.mark.parametrize(
@@ -267,8 +323,7 @@ def test_transactions_without_a_committed_read_or_write_get_no_verdict():
     [
         (lambda: History({"n": 0}), "need their keyword"),
         (lambda: History(initial=0), "names no keys"),
-        (lambda: History().write("Alice", 1, pytest.fail), "name the kind"),
-        (lambda: History("set").transaction("Alice"), "has no transactions"),
+        (lambda: History("sets"), "is not a kind of object"),
     ],
 )
 def test_the_two_kinds_of_history_are_not_mixed(call, said):

@@ -100,13 +100,13 @@ def test_a_long_fork_is_named_and_its_cycle_alternates_between_shown_and_missed_
     ("kind", "text", "strongest", "anomaly"),
     [
         ("set", "p + a, q :", "sequentially consistent", "stale read"),
-        ("set", "p + a, q + b, r : a, r : b", "none", "stale read"),
+        ("set", "p + a, q + b, r : a, r : b", "none", ""),
         ("set", "p + a, q : z", "none", "unwritten value"),
         ("set", "p + a, q : a a", "none", ""),
         ("set", "p : a, p + a", "only session guarantees", ""),
         ("register", "p + a, p + b, q : a", "sequentially consistent", "stale read"),
-        ("register", "p + a, q + b, p : b, q : a", "causal", ""),
-        ("register", "p + a, p + b, q : b, q : a", "none", ""),
+        ("register", "p + a, q + b, p : b, q : a", "causal", "stale read"),
+        ("register", "p + a, p + b, q : b, q : a", "none", "stale read"),
         ("register", "p + a, q : z", "none", "unwritten value"),
         ("register", "q : a, p + a", "sequentially consistent", ""),
     ],
@@ -203,7 +203,7 @@ def test_of_long_reads_only_the_values_that_matter_are_told_and_drawn():
     others = {text.get_text() for text in plot.axes[0].texts if text.get_color() != RED}
     note = "stale, not sequentially consistent"
     assert (red, others) == ({"reads x but not y", "reads y but not x", note}, {"adds x", "adds y"})
-    assert plot.heading == "The history is not sequentially consistent: long fork"
+    assert plot.heading == "The history is causal, but is not sequentially consistent: it has a long fork"
 
 
 def test_a_register_that_repeats_its_values_is_searched():
@@ -216,7 +216,8 @@ def test_a_search_that_explodes_ends_with_unknown_which_is_not_true(monkeypatch)
     reads = [Operation("r", "read", (n % 2,), 200 + 2 * n, 201 + 2 * n) for n in range(4)]
     kept = decide(writes + reads, "register")
     assert (bool(kept), kept.strongest, kept.broken) == (False, "unknown", {})
-    assert str(kept).startswith("sequentially consistent, but unknown whether linearizable; the search gave up")
+    assert str(kept).startswith("The history is sequentially consistent, and it is unknown whether it is linearizable.")
+    assert "The search gave up" in str(kept)
     assert "<td>linearizable</td><td>unknown</td>" in kept._repr_html_()
     assert "unknown" in kept.plot().heading
     assert "unknown" in calls({"mine": kept}).heading
@@ -243,14 +244,14 @@ def test_the_table_has_milliseconds_and_keeps_integers():
     assert isinstance(table.written[0], int)
     assert math.isnan(table.answered_ms[0])
     assert table.loc[1, ["returned", "invoked_ms", "answered_ms"]].tolist() == [(7,), 2, 4]
-    assert table.outcome.tolist() == ["no answer", "ok"]
+    assert table.outcome.tolist() == ["unknown", "committed"]
 
 
 def test_a_stale_read_is_named_and_drawn_although_its_value_is_written_again_later():
     later = ", ".join(f"p + {'ab'[n % 2]}" for n in range(40))
     kept = decide(story("register", f"p + a, p + b, q : a, {later}"), "register")
     assert kept.why_no_more.anomaly == "stale read"
-    assert kept.why_no_more.explanation.startswith("p wrote a; p wrote b; q read a; ")
+    assert kept.why_no_more.calls == ("p wrote a", "p wrote b", "q read a")
     assert "reads a" in [text.get_text() for text in kept.plot().axes[0].texts]
 
 

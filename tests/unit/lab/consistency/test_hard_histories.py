@@ -39,7 +39,7 @@ def test_a_write_that_nobody_has_waited_for_blames_no_read(call):
     with pytest.raises(BadInput, match="has not waited"):
         history.write("Alice", 7, call)
     history.read("Bob", list)
-    assert history.decide()
+    assert not history.decide().broken
 
 
 def test_a_history_in_place_of_its_operations_is_refused():

@@ -100,7 +100,8 @@ def test_what_the_literature_has_a_name_for_gets_its_place(name: str) -> None:
 def test_a_history_without_a_model_names_the_guarantees_that_it_kept_and_broke() -> None:
     kept = decide(story("p + a, q : a, q : a, p :"))
     assert kept.summary == "keeps only monotonic reads; breaks read your writes"
-    assert str(kept).startswith(kept.summary)
+    assert str(kept).startswith("The history is not causal: it breaks “read your writes”.")
+    assert "The history keeps “monotonic reads”." in str(kept)
     assert decide(story("p + a, p :, q : a, q :")).summary == "breaks read your writes and monotonic reads"
     assert decide(story("p + a, q :")).summary == "sequentially consistent"
 
@@ -161,11 +162,14 @@ def remembering(operations: list[Operation], those: list[Operation] | tuple[Oper
 
 def test_the_explanation_is_what_contradicted_first_in_words() -> None:
     kept = decide(story("p + a, q : a, r :, q : a, p + b, r :"))
-    assert str(kept) == (
-        "sequentially consistent; not linearizable (stale read): p appended a; r read nothing: "
-        "no order that keeps real time explains this; "
-        "6 operations were judged as reads and unconditional writes of one list"
-    )
+    assert str(kept).splitlines() == [
+        "The history is sequentially consistent, but is not linearizable: it has a stale read.",
+        "Stale read: a read has missed a write that had ended before it began.",
+        "  p appended a",
+        "  r read nothing",
+        "Calls: 6 committed, 0 failed and 0 unknown.",
+        "The calls were judged as reads and unconditional writes of one list.",
+    ]
     fork = decide(story("p + a, p : a, q + b, q : b, p : a, q : b")).why_no_more
     assert fork
     assert [str(each) for each in fork.operations] == ["p read a", "q read b"]

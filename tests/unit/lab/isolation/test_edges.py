@@ -92,14 +92,14 @@ def test_a_write_is_lost_also_after_its_key_has_returned_to_the_first_value():
 
 
 def test_values_that_only_explain_each_other_prove_no_loss():
-    verdict = judged("A r x 2, w x 1; B r x 1, w x 2 | C w x 3 | D r x 1 .")
+    verdict = judged("A r x 2, w x 1; B r x 1, w x 2; C w x 3 | D r x 1 .")
     assert (verdict.lost, verdict.strongest) == (0, "none")
 
 
 def test_a_register_has_lost_nothing_if_an_unanswered_write_may_have_come_last():
     history = History("register")
     history.write("Alice", 1, raising(TimeoutError()))
-    history.write("Bob", 2, list)
+    history.write("Bob", 2, lambda: True)
     history.read("Carol", lambda: 1, final=True)
     kept = history.decide()
     assert (kept.strongest, kept.lost) == ("linearizable", 0)
@@ -107,10 +107,10 @@ def test_a_register_has_lost_nothing_if_an_unanswered_write_may_have_come_last()
 
 def test_a_write_after_the_final_read_of_a_set_and_one_without_an_answer_are_not_lost():
     history = History("set")
-    history.write("Alice", 1, list)
+    history.write("Alice", 1, lambda: True)
     history.write("Alice", 2, raising(TimeoutError()))
     history.read("Bob", lambda: [1], final=True)
-    history.write("Alice", 3, list)
+    history.write("Alice", 3, lambda: True)
     kept = history.decide()
     assert (kept.strongest, kept.lost) == ("linearizable", 0)
 

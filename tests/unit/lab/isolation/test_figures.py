@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from matplotlib.collections import LineCollection
 
 from benchmarks import isolation as simulation
 from pghc import History, MaybeCommitted, Transaction, decide
@@ -27,6 +28,15 @@ def test_a_cycle_has_a_box_with_keys_and_values_for_each_transaction_and_an_arro
         "rw: T3 did not see T0's write x = 1",
     ]
     assert "read y = None" in texts_of(plot)
+
+
+def test_a_derived_arrow_has_its_reason_and_its_premises_stand_below_the_cycle():
+    plot = decide(story("A w x 1, w z 1; B r z 1, w x 2, w y 2; C r x 1, r y 2"), "transactions").plot()
+    assert {
+        "rw: T2 saw T0's write x = 1, but not T1's later write x = 2",
+        "T0: A",
+        "T0 must come before T1, because T1 saw T0's write z = 1",
+    } <= set(texts_of(plot))
 
 
 def test_of_a_long_cycle_only_the_beginning_is_drawn_and_told():
@@ -59,8 +69,43 @@ def test_the_timeline_marks_each_outcome_and_shades_only_the_faults_of_its_time(
         plot = history.decide().plot()
     assert plot.heading == "The history is strictly serializable"
     legend = [text.get_text() for text in plot.legends[0].texts]
-    assert legend == ["succeeded (1)", "failed (1)", "no answer (1)", "a fault and its repair"]
+    assert legend == ["committed (1)", "failed (1)", "unknown (1)", "a fault and its repair"]
     assert texts_of(plot) == ["cut meanwhile"]
+
+
+def bars_of(plot):
+    """The beginning and the end of each call's bar, in the order of the legend. The last lines are the lanes."""
+    lines = [each for each in plot.axes[0].collections if isinstance(each, LineCollection)]
+    return [(begin[0], end[0]) for each in lines[:-1] for begin, end in each.get_segments()]
+
+
+@pytest.mark.parametrize("kind", ["transactions", "register"])
+def test_a_call_without_an_answer_has_a_bar_until_its_client_gave_up_and_a_fault_of_your_own_is_shaded(kind):
+    history = History(kind)
+
+    def hang():
+        with history.fault("Alice is paused"):
+            time.sleep(0.02)
+        raise TimeoutError
+
+    if kind == "register":
+        history.write("Alice", 1, hang)
+    else:
+        with history.transaction("Alice") as t:
+            t.write("n", 1)
+            t.commit(hang)
+    plot = history.decide().timeline()
+    begin, end = bars_of(plot)[0]
+    assert end - begin >= (0.02 if "milli" not in plot.alt else 20)
+    assert plot.axes[0].collections[0].get_linewidth()[0] > 0
+    assert texts_of(plot) == ["Alice is paused"]
+
+
+def test_a_call_whose_end_is_not_known_lasts_until_the_next_of_its_process_or_until_the_end():
+    history = [
+        each._replace(invoked=each.invoked * 10**6) for each in story("A w x 1 ?; B w x 2 ? | A w x 3 ? | C w x 4 ?")
+    ]
+    assert sorted(bars_of(decide(history, "transactions").timeline())) == [(0, 10), (0, 20), (10, 20), (20, 20)]
 
 
 def test_a_timeline_has_few_artists_for_many_calls_and_refuses_too_many_processes():

@@ -13,9 +13,10 @@ from psycopg.pq import TransactionStatus
 from pghc.errors import BadInput
 from pghc.lab.call_results import first_line, is_refusal, said
 from pghc.lab.consistency.operations import are_names
+from pghc.lab.consistency.outcomes import Outcome
 from pghc.lab.consistency.values import frozen
 from pghc.lab.isolation.refusals import Size, two_at_once
-from pghc.lab.isolation.transactions import Outcome, Step, Transaction
+from pghc.lab.isolation.transactions import Step, Transaction
 from pghc.lab.transient_errors import is_transient
 
 
@@ -34,7 +35,7 @@ class Transactions:
 
     @contextmanager
     def transaction(self, process: str, *, final: bool) -> Iterator[OpenTransaction]:
-        """See `pghc.History.transaction`."""
+        """See `pghc.TransactionHistory.transaction`."""
         if not are_names([process]):
             raise self.misuse(BadInput(f"{process!r:.100} is not the name of a process", "Name it by a string."))
         with self.lock:
@@ -73,7 +74,7 @@ class Transactions:
 
 
 class OpenTransaction:
-    """What `History.transaction` gives its block. Tell it each read and write, and let it see the commit.
+    """What `TransactionHistory.transaction` gives its block. Tell it each read and write, and let it see the commit.
 
     Only what you tell is judged. So also tell a row that you have looked for in vain: ``t.read("seat 7", None)``.
     For ``set n = n + 1``, add ``returning n``, and tell both a read and a write. Tell no write that a savepoint undoes.
@@ -218,9 +219,10 @@ class OpenTransaction:
 
     def _end(self, outcome: Outcome, error: str = "") -> None:
         self._is_open = False
-        answered = None if outcome == "unknown" else time.monotonic_ns()
+        now = time.monotonic_ns()
+        answered, abandoned = (None, now) if outcome == "unknown" else (now, None)
         with self._history.lock:
-            self._record = self._record._replace(answered=answered, outcome=outcome, error=error)
+            self._record = self._record._replace(answered=answered, outcome=outcome, error=error, abandoned=abandoned)
 
     def _misuse(self, what: str, remedy: str) -> BadInput:
         return self._history.misuse(BadInput(f"{self._record.process} {what}", remedy))
