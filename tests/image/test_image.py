@@ -80,7 +80,7 @@ print("points:", found.score, "of", found.max_score)'
 """
 
 
-@pytest.mark.exhaustive("each run grades outside the image")
+@pytest.mark.exhaustive("other tests grade outside the image")
 def test_the_image_grades_a_submission(image):
     with new_name() as name:
         said = docker("run", "--name", name, *CONFINED, image, "sh", "-c", GRADING, seconds=900)

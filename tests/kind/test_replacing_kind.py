@@ -95,7 +95,7 @@ def test_a_primary_that_is_lost_with_its_volume_under_load_is_followed(lossy: Ki
     check_nothing_lost(lossy, [row for _, _, row in clients.acknowledged])
 
 
-@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
+@pytest.mark.exhaustive("another test has one loss on Kubernetes")
 def test_the_emptied_volume_of_a_primary_is_refused_and_not_initialised(lossy: Kind) -> None:
     region = lossy.topology.names[1]
     primary = lossy.view(region).primary()
@@ -122,7 +122,7 @@ def test_the_emptied_volume_of_a_primary_is_refused_and_not_initialised(lossy: K
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
+@pytest.mark.exhaustive("another test has one loss on Kubernetes")
 def test_a_former_primary_does_not_start_until_it_gets_its_successors_data(lossy: Kind) -> None:
     region = lossy.topology.names[0]
     former = lossy.view(region).primary()
@@ -139,7 +139,7 @@ def test_a_former_primary_does_not_start_until_it_gets_its_successors_data(lossy
     check_nothing_lost(lossy, rows)
 
 
-@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
+@pytest.mark.exhaustive("another test has one loss on Kubernetes")
 def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(lossy: Kind) -> None:
     region, other = lossy.topology.names[:2]
     with Appending(lossy, "causal") as clients:
@@ -159,7 +159,7 @@ def test_a_region_that_is_lost_is_brought_back_from_the_others_while_they_write(
     check_nothing_lost(lossy, [row for _, _, row in clients.acknowledged])
 
 
-@pytest.mark.exhaustive("each run tests one loss on Kubernetes")
+@pytest.mark.exhaustive("another test has one loss on Kubernetes")
 def test_one_repair_replaces_a_lost_primary_and_a_lost_region_and_opens_a_cut_link(lossy: Kind) -> None:
     first, second, third = lossy.topology.names
     with open_writer("causal", lossy.view(third)) as writer:

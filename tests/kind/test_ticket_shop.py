@@ -97,7 +97,7 @@ def test_the_check_tells_a_right_auditor_from_a_wrong_one(shown):
     assert shown.answer("audit", shown.solution("audit")).startswith("GREEN")
 
 
-@pytest.mark.exhaustive("a rare case that takes two rollouts; each run tests the first cell after a maintenance")
+@pytest.mark.exhaustive("a rare case that takes two rollouts")
 def test_the_first_cell_undoes_a_rollout_that_was_interrupted(shown, running_kind):
     shown.interrupt("roll-out-naive", when=lambda: "naive" in writers_of_pods(running_kind))
     shown.rerun("setup")

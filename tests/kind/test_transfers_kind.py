@@ -5,7 +5,7 @@ import pytest
 from benchmarks.transfers import trial
 
 
-@pytest.mark.exhaustive("each run has these faults on the embedded cluster")
+@pytest.mark.exhaustive("other tests have these faults on the embedded cluster")
 def test_transfers_under_random_faults_happen_once_and_readers_see_right_balances(kind):
     done = trial(kind, seed=4)
     assert not done.complaints, done

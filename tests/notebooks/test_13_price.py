@@ -53,7 +53,7 @@ def deliver(connection, zk):
 """
 GET = 'data, _ = zk.get(f"/log/{names[position]}")'
 LOCK = 'connection.execute("lock table delivered")'
-further = pytest.mark.exhaustive("each run has a right answer, and wrong ones for lost replies and crashes")
+further = pytest.mark.exhaustive("other tests have a right answer, and wrong ones for lost replies and crashes")
 
 
 def test_the_simple_version_keeps_one_order_but_pays_twice_after_a_lost_reply(lesson):

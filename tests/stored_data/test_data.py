@@ -113,7 +113,7 @@ FAULTS = (
 )
 
 
-@pytest.mark.exhaustive("each run has these faults on a new cluster")
+@pytest.mark.exhaustive("other tests have these faults on a new cluster")
 def test_commands_break_and_heal_a_cluster_and_nothing_acknowledged_is_lost(opened: Embedded) -> None:
     for fault in FAULTS:
         assert "healed" in output_of(opened.directory, "fault", *fault.split(), "--seconds", "0.1")

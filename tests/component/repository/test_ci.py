@@ -1,11 +1,11 @@
 """The workflow and the scripts that it runs."""
 
+import json
 import os
 import re
 import shutil
 import subprocess
 import sys
-from fnmatch import fnmatch
 from pathlib import Path
 
 import pytest
@@ -15,11 +15,21 @@ from tests.conftest import collect_ignore
 from tests.helpers import ROOT
 from tests.helpers.scripted import WAIT, Machine
 
+LISTS = {
+    "gate.txt": ["tests/unit", "tests/kind/test_a.py::test_b", "tests/image/test_c.py"],
+    "suites/core.txt": ["pghc/core", "tests/integration/core"],
+    "suites/kind.txt": ["cluster", "tests/kind/test_a.py"],
+}
+
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:
     machine = Machine(tmp_path)
     shutil.copytree(ROOT / ".ci", machine.checkout / ".ci")
+    (machine.checkout / "tests/suites").mkdir(parents=True)
+    for name, lines in LISTS.items():
+        (machine.checkout / "tests" / name).write_text("\n".join(["# a comment", *lines]))
+    machine.links("xargs")
     return machine
 
 
@@ -42,26 +52,26 @@ def stand_ins(machine: Machine) -> Machine:
 
 
 def results(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
-    return dict(re.findall(r"^(\w+) +\d+ min \d\d s  (.+)$", done.stdout, re.MULTILINE))
+    return dict(re.findall(r"^([\w-]+) +\d+ min \d\d s  (.+)$", done.stdout, re.MULTILINE))
 
 
 @pytest.mark.parametrize(
     ("failing", "stage"),
-    [("servers", "checks"), ("lint", "checks"), ("new-user", "quick"), ("test-rest", "rest"), ("test.sh -m", "kind")],
+    [("servers", "checks"), ("lint", "checks"), ("new-user", "quick"), ("test-rest", "rest"), ("test.sh -m", "containers")],
 )
 def test_a_failed_stage_fails_the_run_and_the_others_still_run(stand_ins: Machine, failing: str, stage: str) -> None:
     stand_ins.variables["FAILING"] = failing
     done = stand_ins.run("../.ci/run")
     assert done.returncode == 1
-    passed = dict.fromkeys(("checks", "quick", "rest", "kind"), "passed")
+    passed = dict.fromkeys(("checks", "quick", "rest", "containers"), "passed")
     assert results(done) == passed | {stage: "FAILED", "all": "FAILED"}
 
 
 @pytest.mark.parametrize(
     ("stages", "skipped", "whole"),
     [
-        ((), "kind", "passed, but skipped: kind"),
-        (("exhaustive",), "weekly_kind", "passed, but skipped: weekly_kind"),
+        ((), "containers", "passed, but skipped: containers"),
+        (("core", "kind"), "kind", "passed, but skipped: kind"),
         (("kind",), "kind", "skipped"),
     ],
 )
@@ -71,9 +81,23 @@ def test_without_a_container_engine_the_stage_says_that_it_was_skipped(stand_ins
     assert (done.returncode, results(done)[skipped], results(done)["all"]) == (0, "skipped", whole)
 
 
-def test_only_a_stage_on_kubernetes_can_be_skipped(stand_ins):
+@pytest.mark.parametrize("stage", ["rest", "core"])
+def test_only_a_stage_in_containers_can_be_skipped(stand_ins, stage):
     stand_ins.has("make", "exit 77")
-    assert results(stand_ins.run("../.ci/run", "rest")) == {"rest": "FAILED", "all": "FAILED"}
+    assert results(stand_ins.run("../.ci/run", stage)) == {stage: "FAILED", "all": "FAILED"}
+
+
+@pytest.mark.parametrize(
+    ("stage", "call"),
+    [
+        ("containers", "test.sh -m not exhaustive tests/kind/test_a.py::test_b tests/image/test_c.py"),
+        ("core", "make test MARKS= TESTS=--outside-gate tests/integration/core"),
+        ("kind", "test.sh --outside-gate tests/kind/test_a.py"),
+    ],
+)
+def test_a_stage_or_a_suite_runs_the_tests_of_its_list(stand_ins, stage, call):
+    assert results(stand_ins.run("../.ci/run", stage)) == {stage: "passed", "all": "passed"}
+    assert stand_ins.installs.read_text().splitlines()[-1] == call
 
 
 def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_ins: Machine) -> None:
@@ -83,7 +107,7 @@ def test_a_stage_runs_alone_and_an_unknown_one_is_refused_before_any_runs(stand_
     assert stand_ins.installs.read_text().splitlines() == ["make test-rest"] * 2
 
 
-def test_the_stage_kind_has_the_folders_that_the_others_leave_out(machine: Machine) -> None:
+def test_the_tests_in_containers_are_the_folders_that_pytest_otherwise_leaves_out(machine: Machine) -> None:
     machine.has("docker", "")
     for script in ("cluster/up.sh", "cluster/down.sh"):
         machine.script(script, "")
@@ -124,31 +148,31 @@ def test_every_way_to_install_names_the_python_that_is_tested(file: str, words: 
     assert words.format(version) in (ROOT / file).read_text()
 
 
-def test_the_weekly_jobs_of_the_workflow_have_each_file_once(stand_ins):
-    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["exhaustive"]
-    assert "bash .ci/run ${{ matrix.stage }}" in [step.get("run") for step in job["steps"]]
-    (stand_ins.checkout / "tests").symlink_to(ROOT / "tests")
-    for stage in job["strategy"]["matrix"]["stage"]:
-        assert stand_ins.run("../.ci/run", stage).returncode == 0
-    files = []
-    for arguments in re.findall(r"(?:make slow TESTS=|test.sh -m exhaustive)(.*)", stand_ins.installs.read_text()):
-        files += files_of(arguments.split())
-    assert sorted(files) == sorted(TEST_FILES)
+@pytest.mark.parametrize(
+    ("event", "changed", "suites"),
+    [
+        ("pull request", "pghc/core/writer.py", ["core"]),
+        ("pull request", "tests/kind/test_a.py", ["kind"]),
+        ("pull request", "requirements/all.txt", ["core", "kind"]),
+        ("pull request", "README.md", []),
+        ("weekly", "README.md", ["core", "kind", "newest"]),
+    ],
+)
+def test_the_workflow_runs_the_suites_whose_files_have_changed_and_weekly_all(machine, event, changed, suites):
+    def git(*arguments):
+        command = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments]
+        subprocess.run(command, cwd=machine.checkout, check=True, timeout=WAIT, capture_output=True)
 
-
-TEST_FILES = [str(file.relative_to(ROOT)) for file in ROOT.glob("tests/**/test_*.py")]
-
-
-def files_of(arguments):
-    """The files that pytest collects with these arguments."""
-    named = tuple(each for each in arguments if not each.startswith("--"))
-    ignored = [each.partition("=")[2] for each in arguments if each.startswith("--ignore")]
-    if not named:
-        named = "tests"
-        ignored += [f"tests/{folder}" for folder in collect_ignore]
-    for file in TEST_FILES:
-        if file.startswith(named) and not any(fnmatch(file, f"{pattern}*") for pattern in ignored):
-            yield file
+    git("init"), git("add", "."), git("commit", "-m", "Begin"), git("tag", "base")
+    (machine.checkout / changed).parent.mkdir(parents=True, exist_ok=True)
+    (machine.checkout / changed).write_text("new")
+    git("add", "."), git("commit", "-m", "Change")
+    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
+    output = machine.checkout.with_name("output")
+    env = {"PATH": os.environ["PATH"], "GITHUB_OUTPUT": str(output), "BASE": "" if event == "weekly" else "base"}
+    script = jobs["choose"]["steps"][-1]["run"]
+    subprocess.run(["bash", "-ec", script], cwd=machine.checkout, env=env, check=True, timeout=WAIT)
+    assert json.loads(output.read_text().removeprefix("names=")) == suites
 
 
 @pytest.mark.parametrize("failing", ["shellcheck", "actionlint"])

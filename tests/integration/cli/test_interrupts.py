@@ -43,7 +43,7 @@ REPLACING = {"fault lose us-east-replica-1": 4, "rebuild us-east-replica-1": 8, 
 LAB = "lab lessons --no-browser --port 0"
 #: Commands that start a cluster of their own. Afterwards it does not exist, or is stopped.
 OWN = {"up": 12, LAB: 20}
-#: Interrupted in `make test-all`, too.
+#: The interrupts of all others are marked exhaustive.
 SHORT = ("run --seconds 300 --nemesis --seed 5",)
 
 

@@ -69,7 +69,7 @@ def test_a_signal_gives_the_findings_so_far_and_nothing_runs_anywhere(tmp_path, 
     assert not re.search(r"Anywhere|`|>\s*- ", page)
 
 
-@pytest.mark.exhaustive("each run has a signal and the crash of a server")
+@pytest.mark.exhaustive("other tests have a signal and the crash of a server")
 def test_a_signal_during_the_migration_gives_a_report(tmp_path, temporary):
     (tmp_path / "explore.toml").write_text('migrate = "touch began; sleep 600"\n[operations]\na = "true"\nb = "true"')
     with running(temporary, tmp_path / "explore.toml", "--all") as (command, out, _):
@@ -96,7 +96,7 @@ def test_a_crash_of_the_server_gives_the_report_and_then_the_error(tmp_path, tem
     assert "Correct the server" in err.read_text()
 
 
-@pytest.mark.exhaustive("each run has a signal and the crash of a server")
+@pytest.mark.exhaustive("other tests have a signal and the crash of a server")
 def test_a_closed_standard_error_does_not_lose_the_report(tmp_path):
     (tmp_path / "all.sql").write_text(f"{SCHEMA}\n-- name: count\n{COUNT};")
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
@@ -106,7 +106,7 @@ def test_a_closed_standard_error_does_not_lose_the_report(tmp_path):
         assert "count + count" in command.stdout.read()
 
 
-@pytest.mark.exhaustive("each run has a signal and the crash of a server")
+@pytest.mark.exhaustive("other tests have a signal and the crash of a server")
 def test_in_python_an_error_carries_the_findings_so_far():
     with pytest.raises(BadInput, match=r"'wrong' .*cannot run") as caught:
         explore(SCHEMA, {"count": COUNT, "wrong": "select nonsense"}, timeout=60)

@@ -34,6 +34,6 @@ def test_a_pair_that_is_unsafe_within_six_steps_is_found_or_assumed(regions):
     assert "wrong" not in fates
 
 
-@pytest.mark.exhaustive("each run searches for the limits of written programs")
+@pytest.mark.exhaustive("other tests search for the limits of written programs")
 def test_the_search_reaches_the_limits_of_a_generated_program(regions):
     assert set(judge_quotas(regions, seed=15)) == {"found later", "unsafe programs fail"}

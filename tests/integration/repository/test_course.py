@@ -252,7 +252,7 @@ def test_the_project_is_marked_on_the_students_file_which_then_orders_the_chain(
     assert last_cell.outputs[-1].get("data", {}).get("text/plain", "").startswith("Valid: "), last_cell.outputs
 
 
-@pytest.mark.exhaustive("each run grades a short form of the project")
+@pytest.mark.exhaustive("another test grades a short form of the project")
 @pytest.mark.timeout(3600)
 def test_a_full_a_half_and_an_empty_project_get_their_points(course, running_cluster):
     solutions = {"full": SOLUTION, "half": WITHOUT_DISK, "empty": None}

@@ -89,7 +89,7 @@ def home():
         yield Path(name)
 
 
-@pytest.mark.exhaustive("a further installation: in each run, the new user of `make test` has only Python 3.9")
+@pytest.mark.exhaustive("a further installation: in the gate, the new user of `make test` has only Python 3.9")
 @pytest.mark.parametrize("version", ["3.9", "3.10"])
 def test_make_lab_leads_to_the_first_output_of_lesson_01(home, version):
     laptop = Laptop(home, version)

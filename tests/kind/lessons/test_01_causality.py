@@ -1,12 +1,8 @@
 """Lesson 01 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_01_causality import (
     LESSON,
     test_carol_sees_the_answer_first_only_over_the_slow_link_and_without_the_filter,
     test_the_first_cell_draws_the_regions,
     test_a_click_is_a_prediction,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,12 +1,8 @@
 """Lesson 02 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_02_chain import (
     LESSON,
     test_the_readers_writer_forks_and_the_usual_checker_and_figures_show_it,
     test_bobs_hash_shows_that_he_followed_alice,
     test_a_lock_helps_only_on_one_primary_and_the_query_finds_damage,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,4 +1,4 @@
-"""Lesson 03 on Kubernetes. Each run has it, because its faults depend most on the backend."""
+"""Lesson 03 on Kubernetes."""
 
 from tests.notebooks.test_03_consensus import (
     LESSON,

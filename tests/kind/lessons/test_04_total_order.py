@@ -1,7 +1,5 @@
 """Lesson 04 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_04_total_order import (
     LESSON,
     test_a_number_alone_breaks_links_and_the_wait_mends_them,
@@ -12,5 +10,3 @@ from tests.notebooks.test_04_total_order import (
     test_the_readers_file_orders_writes_without_the_notebook,
     test_a_file_that_the_reader_has_changed_is_kept,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

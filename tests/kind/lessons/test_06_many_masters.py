@@ -1,7 +1,5 @@
 """Lesson 06 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_06_many_masters import (
     LESSON,
     test_each_experiment_ends_as_the_text_says,
@@ -14,5 +12,3 @@ from tests.notebooks.test_06_many_masters import (
     test_the_least_list_is_green_in_any_order,
     test_a_wrong_list_is_red_for_its_reason,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,7 +1,5 @@
 """Lesson 08 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_08_dead_writers import (
     LESSON,
     test_an_empty_number_stops_every_region,
@@ -21,5 +19,3 @@ from tests.notebooks.test_08_dead_writers import (
     test_a_transaction_that_stays_open_only_in_the_race_is_named,
     test_a_write_that_closes_its_connection_is_told_so,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

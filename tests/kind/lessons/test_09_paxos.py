@@ -1,7 +1,5 @@
 """Lesson 09 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_09_paxos import (
     LESSON,
     test_promises_stop_a_slow_leader,
@@ -11,5 +9,3 @@ from tests.notebooks.test_09_paxos import (
     test_right_answers_are_green,
     test_a_wrong_choice_is_red_with_a_run_that_breaks_consensus,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

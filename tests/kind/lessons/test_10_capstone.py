@@ -1,7 +1,5 @@
 """Lesson 10 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_10_capstone import (
     LESSON,
     test_the_first_try_forks_although_each_append_has_its_own_number,
@@ -11,5 +9,3 @@ from tests.notebooks.test_10_capstone import (
     test_the_first_try_is_red_and_its_fork_is_drawn,
     test_a_typical_mistake_is_red_in_its_stage,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

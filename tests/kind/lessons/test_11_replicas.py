@@ -1,7 +1,5 @@
 """Lesson 11 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_11_replicas import (
     LESSON,
     test_a_report_on_a_replica_makes_it_lag,
@@ -9,5 +7,3 @@ from tests.notebooks.test_11_replicas import (
     test_bob_sees_the_news_disappear,
     test_each_way_of_reading_keeps_what_the_text_says,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,7 +1,5 @@
 """Lesson 12 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_12_clocks import (
     LESSON,
     test_last_writer_wins_drops_an_acknowledged_sale_everywhere,
@@ -14,5 +12,3 @@ from tests.notebooks.test_12_clocks import (
     test_concurrent_entries_fork_the_chain_in_causal_order,
     test_with_concurrent_clients_no_page_lacks_a_cause_and_the_clock_counts_every_write,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,7 +1,5 @@
 """Lesson 13 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_13_price import (
     LESSON,
     test_the_simple_version_keeps_one_order_but_pays_twice_after_a_lost_reply,
@@ -11,5 +9,3 @@ from tests.notebooks.test_13_price import (
     test_no_broadcast_is_faster_than_its_distance,
     test_batches_need_fewer_entries_but_no_entry_is_faster_than_its_distance,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

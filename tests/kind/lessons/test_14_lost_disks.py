@@ -1,7 +1,5 @@
 """Lesson 14 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_14_lost_disks import (
     LESSON,
     test_acknowledged_payments_are_lost_with_the_disk,
@@ -10,5 +8,3 @@ from tests.notebooks.test_14_lost_disks import (
     test_a_lost_region_loses_no_acknowledged_entry,
     test_it_leaves_every_server_running_in_its_first_role,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

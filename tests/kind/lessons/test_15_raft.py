@@ -1,7 +1,5 @@
 """Lesson 15 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_15_raft import (
     LESSON,
     test_the_obvious_version_of_each_rule_loses_a_committed_entry,
@@ -12,5 +10,3 @@ from tests.notebooks.test_15_raft import (
     test_a_typical_wrong_rule_is_red,
     test_other_right_rules_are_green_and_run_in_the_servers,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

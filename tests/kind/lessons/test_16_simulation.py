@@ -1,7 +1,5 @@
 """Lesson 16 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_16_simulation import (
     LESSON,
     test_only_the_simulation_catches_a_forgotten_vote,
@@ -14,5 +12,3 @@ from tests.notebooks.test_16_simulation import (
     test_a_typical_mistake_is_red_for_its_reason,
     test_a_server_in_a_file_runs_on_the_real_servers_in_its_newest_version,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,7 +1,5 @@
 """Lesson 17 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_17_quorums import (
     LESSON,
     test_a_read_finds_a_write_that_has_ended_although_its_own_server_lacks_it,
@@ -11,5 +9,3 @@ from tests.notebooks.test_17_quorums import (
     test_a_linearizable_register_gives_a_number_twice_and_no_claim_wins,
     test_the_history_of_a_red_check_can_be_pasted_into_a_cell,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -1,7 +1,5 @@
 """Lesson 18 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_18_two_phase_commit import (
     LESSON,
     test_two_commits_create_money_and_two_phases_do_not,
@@ -9,5 +7,3 @@ from tests.notebooks.test_18_two_phase_commit import (
     test_each_guess_is_wrong_in_one_run,
     test_the_transfer_happens_exactly_if_the_coordinator_has_stored_its_decision,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

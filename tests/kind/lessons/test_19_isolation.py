@@ -1,7 +1,5 @@
 """Lesson 19 on Kubernetes."""
 
-import pytest
-
 from tests.notebooks.test_19_isolation import (
     LESSON,
     test_each_level_of_one_primary_allows_what_the_text_says,
@@ -9,5 +7,3 @@ from tests.notebooks.test_19_isolation import (
     test_write_sets_give_write_skew_and_read_sets_do_not_and_all_regions_agree,
     test_all_methods_are_serializable_and_certification_aborts_most_attempts_on_one_key,
 )
-
-pytestmark = pytest.mark.exhaustive("each run plays lessons 03 and 05 on Kubernetes")

@@ -161,7 +161,7 @@ def clients_under_faults(cluster: Embedded, path: Path, seconds: float, seed: in
     assert events
 
 
-@pytest.mark.exhaustive("each run has random faults without HTTP")
+@pytest.mark.exhaustive("other tests have random faults without HTTP")
 def test_64_clients_in_each_region_are_told_the_truth_while_servers_and_links_fail(
     cluster: Embedded, tmp_path: Path
 ) -> None:
