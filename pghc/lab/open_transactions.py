@@ -57,6 +57,8 @@ class Transactions:
                 self._busy.remove(process)
                 if transaction.outcome == "failed":
                     self.size.note_failure()
+                if final and transaction.outcome != "committed":
+                    self.size.note_failed_final()
 
     def misuse(self, refusal: BadInput) -> BadInput:
         """Remember the refusal, and return it."""

@@ -107,7 +107,7 @@ class TransactionHistory(History):
         transactions = self.transactions
         committed = [each for each in transactions if each.outcome == "committed"]
         ops = {step.op for each in committed for step in each.steps}
-        doubt = _doubt(ops, has_failures=len(committed) < len(transactions))
+        doubt = _doubt(ops, len(committed), len(transactions))
         verdict = decide(transactions, "transactions", initial=self.initial)
         verdict = replace(verdict, faults=_faults_during(transactions, transactions))
         return verdict.in_doubt(doubt) if doubt else verdict
@@ -184,7 +184,7 @@ class ObjectHistory(History):
         operations = _judged(records)
         failures = tuple(each for each in records if isinstance(each, Failure))
         committed = [each for each in records if isinstance(each, Operation)]
-        doubt = _doubt({each.op for each in committed}, has_failures=bool(failures))
+        doubt = _doubt({each.op for each in committed}, len(committed), len(records))
         if operations:
             kept = decide(operations, self.kind, initial=self.initial)
         else:
@@ -261,12 +261,12 @@ def _judged(records: Iterable[Operation | Failure]) -> list[Operation]:
     return operations
 
 
-def _doubt(committed: Collection[str], *, has_failures: bool) -> str:
-    """Why a history with these kinds of committed steps proves nothing, or empty. Raises `BadInput` if none failed."""
-    has_read = "read" in committed
-    if has_read and len(committed) > 1:
+def _doubt(ops: Collection[str], committed: int, calls: int) -> str:
+    """Why a history proves nothing if only these ``ops`` have committed, or empty. Raises `BadInput` if none failed."""
+    has_read = "read" in ops
+    if has_read and len(ops) > 1:
         return ""
-    if not has_failures:
+    if committed == calls:
         raise BadInput(f"the history has no {'write' if has_read else 'read'} to judge", "Record reads and writes.")
     if has_read:
         return "no write was acknowledged"

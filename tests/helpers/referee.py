@@ -135,6 +135,8 @@ class Referee:
     def missed_in_time(self, reader, writer, key):
         """Whether all that the read may have returned was written before the writer began."""
         for value in self.reads(reader, key) if self.changes(writer, key) else ():
+            if key in self.lists and set(value) & set(self.changes(writer, key)):
+                continue
             sources = self.sources(key, value, reader)
             in_time = [n for n in sources if n == FIRST or self.history[n].invoked <= self._end(reader)]
             if in_time and all(n == FIRST or self.ended_before(n, writer) for n in in_time):
@@ -168,6 +170,7 @@ class Referee:
         if found := re.fullmatch(rf"T{a} saw T(\d+)'s {_CHANGE}, but not T{b}'s later {_CHANGE}", reason):
             source, (key, seen), missed = int(found[1]), _change(found.groups()[1:5]), _change(found.groups()[5:])
             has_seen = self._wrote(source, key, seen) and self._saw_last(a, source, key) and missed[0] == key
+            has_seen = has_seen and not self.saw(a, b, key)
             return has_seen and self._wrote(b, *missed) and self._leads(source, b, premises) and Edge(a, b, "rw", key)
         return self._plain_edge(a, b, reason)
 

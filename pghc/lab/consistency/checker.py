@@ -55,7 +55,7 @@ def promises_of(operations: Iterable[Operation], kind: Kind, initial: Value | No
 
 def _with_final_reads(kept: Promises, finals: Sequence[Operation]) -> Promises:
     """The same verdict with its loss. If a write is lost or the copies differ, the history is at most causal."""
-    loss, read, lacking = lost_writes(kept.operations, finals, kept.kind)
+    loss, read, lacking = lost_writes(kept.operations, finals, kept.kind, kept.initial)
     different = differ_for_good(kept.operations, finals, kept.kind)
     broken = dict(kept.broken)
     for model in MODELS[:2]:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from pghc.errors import BadInput
 from pghc.host.wording import capitalized, listed
-from pghc.lab.consistency.operations import Kind, Operation, span
+from pghc.lab.consistency.operations import Kind, Operation, Value, span
 
 MOST_EXAMPLES, MOST_FINALS = 5, 100
 #: Why a verdict is unknown if no client could look for lost writes.
@@ -55,12 +55,12 @@ def check_finals(count: int) -> None:
 
 
 def lost_writes(
-    operations: Sequence[Operation], finals: Sequence[Operation], kind: Kind
+    operations: Sequence[Operation], finals: Sequence[Operation], kind: Kind, initial: Value | None
 ) -> tuple[Loss, Operation, list[Operation]]:
     """The loss, the final read that lacks most, and the writes that it lacks. A later write does not count."""
     writes = [each for each in operations if each.op != "read"]
     earlier = {read: [write for write in writes if write.before(read)] for read in finals}
-    missing = {read: _missing(read, earlier[read], writes, kind) for read in finals}
+    missing = {read: _missing(read, earlier[read], operations, kind, initial) for read in finals}
     read = max(finals, key=lambda read: (len(missing[read]), len(earlier[read])))
     examples = [write.told for write in missing[read][:MOST_EXAMPLES]]
     loss = Loss(len(missing[read]), len(earlier[read]), kind != "register", read.process, examples)
@@ -76,12 +76,23 @@ def differ_for_good(operations: Sequence[Operation], finals: Sequence[Operation]
     return sorted(by_state.values(), key=span)[:2] if len(by_state) > 1 else []
 
 
-def _missing(read: Operation, earlier: Sequence[Operation], writes: Sequence[Operation], kind: Kind) -> list[Operation]:
+def _missing(
+    read: Operation, earlier: Sequence[Operation], history: Sequence[Operation], kind: Kind, initial: Value | None
+) -> list[Operation]:
     if kind != "register":
         shown = set(read.values)
         return [write for write in earlier if write.values[0] not in shown]
     # A write that may be older than the final value has only been replaced
-    sources = (each for each in writes if each.values == read.values and not read.before(each))
-    ends = (math.inf if each.answered is None else each.answered for each in sources)
-    newest = max(ends, default=-math.inf)
+    newest = _written_by(read, history, initial)
     return [write for write in earlier if write.invoked > newest]
+
+
+def _written_by(read: Operation, history: Sequence[Operation], initial: Value | None) -> float:
+    """By when the register had certainly got the value of this read. Infinity for a value that nothing explains."""
+    is_first = read.values in ((), (initial,))
+    same = [each for each in history if each.values == read.values and not read.before(each)]
+    sources = [each for each in same if each.op != "read"]
+    if len(sources) == 1 and not is_first:  # its writer may have got no answer, but each read of it has
+        return max(sources[0].invoked, min(each.answered for each in same if each.answered is not None))
+    ends = (math.inf if each.answered is None else each.answered for each in sources)
+    return max(ends, default=-math.inf if is_first else math.inf)

@@ -47,7 +47,7 @@ class Operation(NamedTuple):
         """The values in words, or their number if they are many."""
         if len(self.values) > MOST_VALUES_TOLD:
             return f"({len(self.values):,} values)"
-        return _words(self.values) or "nothing"
+        return _words(self.values) if self.values else "nothing"
 
     def before(self, other: Operation) -> bool:
         """Whether it was answered before the other was invoked. Equal times give an order only within a process."""
@@ -78,7 +78,7 @@ def told_about(operation: Operation, values: Sequence[Value]) -> str:
 
 
 def _words(values: Iterable[Value]) -> str:
-    return " ".join(map(str, islice(values, MOST_VALUES_TOLD)))
+    return " ".join(str(value) or "''" for value in islice(values, MOST_VALUES_TOLD))
 
 
 def span(operation: Operation) -> tuple[int, int]:

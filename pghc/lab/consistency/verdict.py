@@ -117,8 +117,9 @@ class Promises(Report):
         """The strongest model that holds, or else the session guarantees. A loss or a divergence comes first."""
         if self.loss and self.loss.is_harm:
             return str(self.loss)
-        if self.doubt and not self.broken:
-            return f"unknown, because {self.doubt}"
+        if self.doubt and self.unknown:
+            violated = f"not {self.why_no_more.promise}, and otherwise " if self.why_no_more else ""
+            return f"{violated}unknown, because {self.doubt}"
         if self.unknown:
             known = [f"{model}, but " for model in MODELS if model not in (*self.broken, *self.unknown)]
             return f"{''.join(known[:1])}unknown whether {listed(self.unknown, 'or')}"
@@ -163,12 +164,13 @@ class Promises(Report):
         return f"is not {why.promise}: it has {with_article(why.anomaly)}" if why.anomaly else f"is not {why.promise}"
 
     def _violation(self) -> tuple[str, list[str]] | None:
-        return self.why_no_more and (self.why_no_more.title, list(self.why_no_more.calls))
+        why = self.why_no_more
+        return (why.title, list(why.calls)) if why else None
 
     def _notes(self) -> list[str]:
         counts = listed(f"{count:,} {outcome}" for outcome, count in self.counts.items())
         notes = [f"Calls: {counts}", *(self.loss.notes if self.loss else ())]
-        if "causal" in self.broken and self.guarantees:
+        if "causal" in self.broken and self.guarantees and not self.doubt:
             notes.append(f"The history keeps {listed(f'“{name}”' for name in self.guarantees)}")
         if stored := self._failed_but_read():
             notes.append(f"The write of {stored.operation.told} counts as failed ({stored.error})")

@@ -9,7 +9,7 @@ from pghc.lab.isolation.anomalies import Case, anomaly_of
 from pghc.lab.isolation.evidence import Evidence
 from pghc.lab.isolation.excerpts import cut_down
 from pghc.lab.isolation.facts import Facts
-from pghc.lab.isolation.final_reads import differ_for_good, lost_writes
+from pghc.lab.isolation.final_reads import differ_for_good, lost_writes, missed_by_finals
 from pghc.lab.isolation.judge import Judge
 from pghc.lab.isolation.levels import COMMITTED, LEVELS, SNAPSHOT, Level
 from pghc.lab.isolation.refusals import checked, checked_initial
@@ -23,18 +23,16 @@ def levels_of(transactions: Iterable[Transaction], initial: object) -> Levels:
     found = checked(transactions, first_values)
     facts = Facts(found, first_values)
     judge = Judge(facts)
-    stale = patterns.stale_read(facts, facts.finals) if facts.finals else None
-    losses = lost_writes(facts, stale)
     divergence = differ_for_good(facts, facts.finals)
-    answers = _answers(judge, _possible_levels(has_loss=bool(losses.losers), has_divergence=bool(divergence)))
+    of_loss = patterns.stale_read(facts, facts.finals) if facts.finals else None
+    losses = lost_writes(facts, missed_by_finals(facts, of_loss))
+    answers, level, evidence = _judged(judge, divergence, of_loss or losses.evidence)
+    if not losses.losers and (missed := missed_by_finals(facts, evidence)):  # only the cycle has shown this loss
+        losses = lost_writes(facts, missed)
+        answers, level, evidence = _judged(judge, divergence, losses.evidence)
     violation = None
-    if broken := [level for level in LEVELS if answers[level] is False]:
-        level = broken[-1]
-        evidence = divergence or _evidence(judge, level, stale or losses.evidence)
-        anomaly = anomaly_of(Case(facts, evidence, losses.losers), level)
-        violation = Violation.of(level, anomaly, evidence, facts)
-        if anomaly.name == "lost write" and not losses.losers:
-            losses = lost_writes(facts, evidence)
+    if level and evidence:
+        violation = Violation.of(level, anomaly_of(Case(facts, evidence, losses.losers), level), evidence, facts)
     loss = losses.loss and losses.loss._replace(finals_differ=divergence is not None)
     remedy = _remedy(facts) if None in answers.values() else ""
     verdict = Levels(found, first_values, answers, violation, loss, losses.losers, remedy=remedy)
@@ -45,11 +43,16 @@ def levels_of(transactions: Iterable[Transaction], initial: object) -> Levels:
     return verdict
 
 
-def _possible_levels(*, has_loss: bool, has_divergence: bool) -> Sequence[Level]:
-    """The levels that the final reads leave open. An order could hide a lost write by moving it into the past."""
-    if has_divergence:
-        return ()
-    return [COMMITTED] if has_loss else LEVELS
+def _judged(
+    judge: Judge, of_divergence: Evidence | None, of_loss: Evidence | None
+) -> tuple[dict[Level, bool | None], Level | None, Evidence | None]:
+    """The answers, the weakest level that is broken, and the evidence against it."""
+    if of_divergence:
+        return dict.fromkeys(LEVELS, False), COMMITTED, of_divergence
+    # An order could hide a lost write by moving it into the past, so none is sought
+    answers = _answers(judge, [COMMITTED] if of_loss else LEVELS)
+    broken = [level for level in LEVELS if answers[level] is False]
+    return (answers, broken[-1], _evidence(judge, broken[-1], of_loss)) if broken else (answers, None, None)
 
 
 def _answers(judge: Judge, possible: Sequence[Level]) -> dict[Level, bool | None]:
@@ -83,4 +86,6 @@ def _remedy(facts: Facts) -> str:
     if facts.blind_rivals and not pruning.can_prune(facts):
         most = pruning.MOST_TRANSACTIONS
         return f"With blind writes, the checker can order {most:,} transactions. Record fewer, or read each key first"
-    return "For a definite verdict, read each key before you write it, and never write a value twice"
+    if facts.repeats_values:
+        return "For a definite verdict, never write a value twice, and read each key before you write it"
+    return "For a definite verdict, read each key before you write it"

@@ -18,7 +18,8 @@ INITIAL = -1
 #: About so many "rw" edges are kept for one value. Without the others, the search only has more to do.
 MOST_MISSES = 2000
 
-#: By key, each of its writers with the transactions that have certainly read that writer's value.
+#: By key, each of its writers with the transactions that have certainly read that writer's value. A list has
+#: no such readers, because its reads tell the order of its writers themselves.
 Rivals = dict[Hashable, dict[int, list[int]]]
 
 
@@ -63,7 +64,11 @@ class Facts:
     @property
     def orders_all_writes(self) -> bool:
         """Whether each key is read before it is written, and never gets a value twice. Then any search is short."""
-        return not self.blind_rivals and all(self.times_written(pair) == 1 for pair in self.writers)
+        return not self.blind_rivals and not self.repeats_values
+
+    @cached_property
+    def repeats_values(self) -> bool:
+        return any(self.times_written(pair) > 1 for pair in self.writers)
 
     def needs(self, n: int) -> list[Pair]:
         """The values that another transaction must have committed before this one."""
@@ -89,12 +94,25 @@ class Facts:
         one, other = self._appends[first, key][0], self._appends[second, key][-1]
         return (one, other) if one in seen and other not in seen[: seen.index(one)] else None
 
+    def has_read_append(self, reader: int, writer: int, key: Hashable) -> bool:
+        """Whether a read of this list has an append of the writer, at whatever place."""
+        appends = set(self._appends.get((writer, key), ()))
+        return any(each == key and not appends.isdisjoint(values) for each, values in self.list_reads(reader))
+
     def longest_read(self, key: Hashable) -> tuple[Hashable, ...]:
         return self._longest[key][0] if key in self._longest else ()
 
     def replaced(self, n: int, key: Hashable) -> Pair | None:
         """The key with the value that the transaction has read before it wrote it. None unless there is exactly one."""
         return self._replaced.get((n, key))
+
+    @cached_property
+    def first_seen(self) -> dict[Pair, float]:
+        """For a key's value, when the first transaction that has read it has committed."""
+        found: dict[Pair, float] = {}
+        for n in sorted(self.sure, key=self.ends.__getitem__, reverse=True):
+            found |= dict.fromkeys(self.told_reads[n], self.ends[n])
+        return found
 
     @cached_property
     def replacers(self) -> dict[Pair, list[tuple[int, Hashable]]]:
@@ -282,7 +300,7 @@ class Facts:
                     found[key][n] = []
         for n in readers:
             for pair in self.told_reads[n]:
-                match self.sources(pair, n) if pair[0] in keys else []:
+                match self.sources(pair, n) if pair[0] in keys and pair[0] not in self.lists else []:
                     case [source] if source != INITIAL:
                         found[pair[0]][source].append(n)
         return {key: writers for key, writers in found.items() if len(writers) > 1}

@@ -2,13 +2,13 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from pghc.errors import BadInput
 from pghc.lab.consistency.final_reads import MOST_EXAMPLES, Loss
 from pghc.lab.consistency.search import Pair
-from pghc.lab.isolation.evidence import Evidence, of_transactions
+from pghc.lab.isolation.evidence import Dependency, Evidence, of_transactions
 from pghc.lab.isolation.facts import INITIAL, Facts
 from pghc.lab.isolation.transactions import Step, Transaction, shown, shown_key
 
@@ -50,8 +50,16 @@ def _only_writer(facts: Facts, key: Hashable, value: Hashable) -> int | None:
     return sources[0] if len(sources) == 1 and sources != [INITIAL] else None
 
 
-def lost_writes(facts: Facts, proven: Evidence | None) -> Losses:
-    """What the final read that lacks most has lost. ``proven``: a cycle in which a final read has missed a write.
+def missed_by_finals(facts: Facts, evidence: Evidence | None) -> list[Dependency]:
+    """Its rw edges from a final read to an acknowledged write before it, unless they hold only if some level does."""
+    if evidence is None or any(each.why == "rw" or each.given for each in evidence.premises):
+        return []
+    misses = (each for each in evidence.dependencies if each.why == "rw" and each.earlier in facts.finals)
+    return [each for each in misses if facts.ends[each.later] < facts.transactions[each.earlier].invoked]
+
+
+def lost_writes(facts: Facts, proven: Iterable[Dependency]) -> Losses:
+    """What the final read that lacks most has lost. ``proven``: edges of `missed_by_finals`.
 
     Raises `BadInput` if a final read leaves out a key, because a lost row is easily not told.
     """
@@ -66,8 +74,8 @@ def lost_writes(facts: Facts, proven: Evidence | None) -> Losses:
             writes[step.key].append((n, step))
     earlier = {n: _before(facts, transactions[n], writes) for n in facts.finals}
     missing = {n: _missing(facts, transactions[n], earlier[n]) for n in facts.finals}
-    for missed in proven.dependencies if proven else ():
-        if missed.why == "rw" and not missing[missed.earlier]:
+    for missed in proven:
+        if not missing[missed.earlier]:
             missing[missed.earlier] = [write for write in writes[missed.key] if write[0] == missed.later]
     counts = {n: sum(map(len, those.values())) for n, those in earlier.items()}
     worst = max(facts.finals, key=lambda n: (len(missing[n]), counts[n]))
@@ -125,6 +133,9 @@ def _not_built_on(facts: Facts, final: Pair, writes: Sequence[Write]) -> list[Wr
         return []  # a dirty read shows nothing about committed values
     root_ended = max((facts.ends[n] for n in facts.writers.get((key, value), ())), default=-math.inf)
     heirs = _heirs(facts, (key, value)) if len(sources) == 1 else set()
+    if len(sources) == 1 and sources != [INITIAL]:  # its writer may have got no answer, but a reader of it has
+        seen = max(facts.first_seen.get((key, value), math.inf), facts.transactions[sources[0]].invoked)
+        root_ended = min(root_ended, seen)
     newer = [(n, step) for n, step in writes if n in heirs or facts.transactions[n].invoked > root_ended]
     surviving = {step.value: n for n, step in newer if step.value in on_the_way}
     return [(n, step) for n, step in newer if surviving.get(step.value) != n]

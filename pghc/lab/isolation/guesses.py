@@ -1,10 +1,12 @@
 """Guesses the order of each two writers that `pruning` has left open, and prunes again after each guess.
 
-A guess that closes a cycle is turned round, but no earlier one is taken back. So a failure proves nothing.
+A guess that closes a cycle is turned round. If that closes one too, all begins again, with this pair first. A failure
+proves nothing.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterator
+from itertools import chain
 
 from pghc.lab.consistency.search import Budget, Edge, Undecided
 from pghc.lab.isolation.pruning import Closure
@@ -12,12 +14,29 @@ from pghc.lab.isolation.pruning import Closure
 #: A key, and one of its writers.
 Writer = tuple[Hashable, int]
 
+MOST_ATTEMPTS = 10
+
 
 def guessed_edges(closure: Closure, time: Callable[[int], float]) -> list[Edge]:
     """Further edges that order all writers of each key, by ``time`` if possible. Raises `Undecided`."""
-    guesser = _Guesser(closure)
+    until = closure.until
+    budget = Budget(sum(map(len, closure.rivals.values())))
+    hard: list[Edge] = []
+    for _ in range(MOST_ATTEMPTS):
+        closure.until = dict(until)
+        guesser = _Guesser(closure, budget)
+        for first, second in chain(hard, _open_pairs(closure, time)):
+            if not (guesser.attempt(first, second) or guesser.attempt(second, first)):
+                hard = [(first, second), *hard]
+                break
+        else:
+            return guesser.edges
+    raise Undecided
+
+
+def _open_pairs(closure: Closure, time: Callable[[int], float]) -> Iterator[Edge]:
+    """Each two writers of a key that have no order when their turn comes, the earlier one first."""
     writers = [(key, n) for key, those in closure.rivals.items() for n in those]
-    found: list[Edge] = []
     seen: dict[Hashable, int] = defaultdict(int)  # the bits of the writers so far
     for key, later in sorted(writers, key=lambda writer: (time(writer[1]), writer[1])):
         left = seen[key]
@@ -26,19 +45,15 @@ def guessed_edges(closure: Closure, time: Callable[[int], float]) -> list[Edge]:
             other = closure.nodes[left.bit_length() - 1]
             left ^= 1 << closure.bit[other]
             if not closure.leads(later, other):
-                edges = guesser.attempt(other, later) or guesser.attempt(later, other)
-                if not edges:
-                    raise Undecided
-                found += edges
-    return found
+                yield other, later
 
 
 class _Guesser:
-    """Keeps a closure up to date while edges are added."""
+    """Keeps a closure up to date while ``edges`` are added."""
 
-    def __init__(self, closure: Closure) -> None:
-        self._closure = closure
-        self._budget = Budget(sum(map(len, closure.rivals.values())))
+    def __init__(self, closure: Closure, budget: Budget) -> None:
+        self._closure, self._budget = closure, budget
+        self.edges: list[Edge] = []
         self._followers: dict[int, list[int]] = defaultdict(list)
         for earlier, later in closure.demands.edges:
             self._followers[earlier].append(later)
@@ -53,8 +68,8 @@ class _Guesser:
                     self._watchers[node].append((key, writer))
                     self._watched[node] |= bits
 
-    def attempt(self, first: int, second: int) -> list[Edge]:
-        """Add this order of two writers with all that follows, and return the edges. On a cycle, add nothing."""
+    def attempt(self, first: int, second: int) -> bool:
+        """Add this order of two writers with all that follows. On a cycle, add nothing, and return False."""
         closure = self._closure
         added: list[Edge] = []
         before: dict[int, int] = {}
@@ -65,12 +80,13 @@ class _Guesser:
                 closure.until |= before
                 for node, _ in added:
                     self._followers[node].pop()
-                return []
+                return False
             if not closure.leads(earlier, later):
                 added.append((earlier, later))
                 for key, writer in self._add(earlier, later, before):
                     left += (edge for edge, _ in closure.consequences(key, writer))
-        return added
+        self.edges += added
+        return True
 
     def _add(self, earlier: int, later: int, before: dict[int, int]) -> dict[Writer, None]:
         """Returns the writers that may have new predecessors. ``before`` gets the old bits of each changed node."""

@@ -93,7 +93,8 @@ def stale_read(facts: Facts, readers: Iterable[int]) -> Evidence | None:
             missed = last_begun[key][ended - 1]
             if not (sources or facts.initial.get(key) == pair[1]):
                 continue  # it has read the future, and not the past
-            if transactions[missed].invoked > (last_end[pair][sources - 1] if sources else -math.inf):
+            is_newer = transactions[missed].invoked > (last_end[pair][sources - 1] if sources else -math.inf)
+            if is_newer and not facts.has_read_append(n, missed, key):
                 after = Dependency(missed, n, "final" if transactions[n].final else "real time")
                 return of_cycle([after, Dependency(n, missed, "rw", key)])
     return None

@@ -54,6 +54,8 @@ def _seen(facts: Facts, writer: int, reader: int, key: Hashable) -> Step:
     """The writer's change that the reader has seen. In a dirty read, it is one that no commit has left behind."""
     values: set[Hashable] = set()
     for op, read_key, value in facts.transactions[reader].steps:
+        if op == "write" and read_key == key:
+            break  # from here on, it reads its own value
         if op == "read" and read_key == key:
             values.update(value if key in facts.lists and isinstance(value, tuple) else [value])
     seen = [step for step in _changes(facts, writer, key) if step.value in values]

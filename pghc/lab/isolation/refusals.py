@@ -31,7 +31,7 @@ def checked(transactions: Iterable[Transaction], initial: Values) -> tuple[Trans
     found = []
     size = Size()
     for each in map(_copy_of, transactions):
-        size.add_transaction(has_failed=each.outcome == "failed", final=each.final)
+        size.add_transaction(has_failed=each.outcome == "failed", final=each.final and each.outcome == "committed")
         size.add_steps(each.steps)
         found.append(each)
     if not found:
@@ -64,6 +64,9 @@ class Size:
 
     def note_failure(self) -> None:
         self._failed += 1
+
+    def note_failed_final(self) -> None:
+        self._finals -= 1
 
     def add_steps(self, steps: Sequence[Step]) -> None:
         values = sum([step.size for step in steps])

@@ -64,6 +64,27 @@ def in_words(steps: Sequence[Step]) -> list[str]:
     return [*map(str, steps[:3]), f"… {len(steps) - 5:,} more …", *map(str, steps[-2:])]
 
 
+def hidden_differences(steps: Sequence[Step]) -> list[str]:
+    """A sentence for each two values of a key that `shown` shortens so much that it may hide where they differ."""
+    first: dict[Hashable, Hashable] = {}
+    found = []
+    for _, key, value in steps:
+        other = first.setdefault(key, value) if "…" in shown(value) else value
+        if other != value and (shown(other) == shown(value) or _are_forks(other, value)):
+            one, two = str(other), str(value)
+            place = next((place for place, (a, b) in enumerate(zip(one, two, strict=False)) if a != b), len(one))
+            around = slice(max(0, place - 8), place + 8)
+            found.append(f"Two values of {shown_key(key)} first differ in “…{one[around]}…” and “…{two[around]}…”")
+    return found
+
+
+def _are_forks(one: Hashable, other: Hashable) -> bool:
+    """Whether both are long lists, and neither begins with the other."""
+    if not (isinstance(one, tuple) and isinstance(other, tuple)):
+        return False
+    return len(one) > _ITEMS_SHOWN and one[: len(other)] != other[: len(one)]
+
+
 def shown(value: object) -> str:
     """A value in a few letters. Of a long list, these are its ends."""
     if isinstance(value, tuple):

@@ -14,7 +14,7 @@ from pghc.lab.isolation.evidence import MOST_SHOWN, Dependency, Evidence
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.levels import LEVELS, Level
 from pghc.lab.isolation.reasons import reason_of
-from pghc.lab.isolation.transactions import Step, Transaction, Values, in_words
+from pghc.lab.isolation.transactions import Step, Transaction, Values, hidden_differences, in_words
 
 
 @dataclass(frozen=True)
@@ -67,10 +67,12 @@ class Violation:
 
     @property
     def remarks(self) -> list[str]:
-        """Two rw edges in a row usually mean write skew, so a lost update with that shape needs an explanation."""
+        """What the lines alone would hide: why a lost update has the shape of write skew, or how long values differ."""
+        remarks = []
         if self.anomaly == "lost update" and [each.why for each in self.dependencies] == ["rw", "rw"]:
-            return ["Whichever write came last, its ww edge forms a cycle with one of these rw edges"]
-        return []
+            remarks.append("Whichever write came last, its ww edge forms a cycle with one of these rw edges")
+        shown = list(self.transactions.values())[:MOST_SHOWN]
+        return remarks + hidden_differences([step for each in shown for step in each.steps])[:1]
 
     def __str__(self) -> str:
         return indented(self.title, self.lines())
@@ -152,7 +154,8 @@ class Levels(Report):
         return [*notes, f"The last error was “{errors[-1]}”"] if errors else notes
 
     def _violation(self) -> tuple[str, list[str]] | None:
-        return self.why_no_more and (self.why_no_more.title, self.why_no_more.lines())
+        why = self.why_no_more
+        return (why.title, why.lines()) if why else None
 
     def __bool__(self) -> bool:
         return all(self.levels.values())

@@ -112,6 +112,8 @@ def _timeline(calls: Sequence[_Call], faults: Sequence[RecentFault], heading: st
     lanes = sorted({call.process for call in calls}, key=str)
     check_count(len(lanes), MOST_LANES, "processes", "Give all calls of one client the same name.")
     first, last = min(call.begin for call in calls), max(call.end or call.begin for call in calls)
+    if any(call.end is None and call.begin == last for call in calls):
+        last += (last - first) / 20 or 1e6  # room for its bar
     unit, nanoseconds = ("seconds", 1e9) if last - first > 2e9 else ("milliseconds", 1e6)
     bars = _bars(calls, lanes, first, last, nanoseconds)
     length = (last - first) / nanoseconds or 1

@@ -16,7 +16,7 @@ from pghc.lab.plots.labels import FINE, TEXT, cut_off, write
 _WIDTH, _COLUMN, _LINE, _GAP = 2.9, 2.85, 0.2, 0.95
 #: The space around the boxes, in inches.
 _MARGIN = 0.3
-_LETTERS = 38
+_LETTERS = 35
 
 
 def cycle(verdict: Levels) -> Plot:
@@ -64,7 +64,7 @@ def _notes(violation: Violation) -> list[str]:
     notes = [*violation.orders(violation.premises), *violation.remarks]
     if violation.premises:
         notes.insert(0, "The arrows rest on this:")
-    return [line for note in notes for line in wrap(note, 125, subsequent_indent="    ")]
+    return [line for note in notes for line in wrap(note, 105, subsequent_indent="    ")]
 
 
 def _ring(count: int, row: float) -> list[Position]:
@@ -108,7 +108,7 @@ def _draw_dependency(
     if not dy:
         write(
             axes,
-            fill(text, 34),
+            _filled(text, 34),
             middle,
             (0, math.copysign(5, dx)),
             FINE,
@@ -119,8 +119,24 @@ def _draw_dependency(
     elif dx:
         outwards = math.copysign(26, middle.x)
         write(
-            axes, fill(text, 30), middle, (outwards, -6), FINE, INK, ha="left" if outwards > 0 else "right", va="center"
+            axes,
+            _filled(text, 30),
+            middle,
+            (outwards, -6),
+            FINE,
+            INK,
+            ha="left" if outwards > 0 else "right",
+            va="center",
         )
     else:
         inwards = math.copysign(8, -middle.x)
-        write(axes, fill(text, 34), middle, (inwards, 0), FINE, INK, ha="left" if inwards > 0 else "right", va="center")
+        write(
+            axes, _filled(text, 34), middle, (inwards, 0), FINE, INK, ha="left" if inwards > 0 else "right", va="center"
+        )
+
+
+def _filled(text: str, letters: int) -> str:
+    """The text in lines, none of which parts a key from its value."""
+    return fill(text.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}"), letters).replace(
+        "\N{NO-BREAK SPACE}", " "
+    )

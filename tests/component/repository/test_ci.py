@@ -17,7 +17,7 @@ from tests.helpers.scripted import WAIT, Machine
 
 LISTS = {
     "gate.txt": ["tests/unit", "tests/kind/test_a.py::test_b", "tests/image/test_c.py"],
-    "suites/core.txt": ["pghc/core", "tests/integration/core"],
+    "suites/core.txt": ["core", "tests/integration/core"],
     "suites/kind.txt": ["cluster", "tests/kind/test_a.py"],
 }
 
@@ -57,7 +57,13 @@ def results(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
 
 @pytest.mark.parametrize(
     ("failing", "stage"),
-    [("servers", "checks"), ("lint", "checks"), ("new-user", "quick"), ("test-rest", "rest"), ("test.sh -m", "containers")],
+    [
+        ("servers", "checks"),
+        ("lint", "checks"),
+        ("new-user", "quick"),
+        ("test-rest", "rest"),
+        ("test.sh -m", "containers"),
+    ],
 )
 def test_a_failed_stage_fails_the_run_and_the_others_still_run(stand_ins: Machine, failing: str, stage: str) -> None:
     stand_ins.variables["FAILING"] = failing
@@ -151,7 +157,7 @@ def test_every_way_to_install_names_the_python_that_is_tested(file: str, words: 
 @pytest.mark.parametrize(
     ("event", "changed", "suites"),
     [
-        ("pull request", "pghc/core/writer.py", ["core"]),
+        ("pull request", "core/writer.py", ["core"]),
         ("pull request", "tests/kind/test_a.py", ["kind"]),
         ("pull request", "requirements/all.txt", ["core", "kind"]),
         ("pull request", "README.md", []),

@@ -300,6 +300,15 @@ def test_the_limit_of_transactions_is_met_while_recording_and_does_not_count_fai
     assert history.decide()
 
 
+def test_a_final_read_can_be_retried_any_number_of_times():
+    history = History(initial={"n": 0})
+    add_one(history, "Alice", 0)
+    for attempt in range(150):
+        with history.transaction("auditor", final=True) as t:
+            t.read("n", 1 if attempt == 149 else raising(TimeoutError())())
+    assert history.decide().lost == 0
+
+
 def test_transactions_in_an_outage_get_an_unknown_verdict_with_its_counts_and_its_timeline():
     history = History(initial={"n": 0})
     add_one(history, "Alice", 0, raising(NotCommitted("no quorum")))

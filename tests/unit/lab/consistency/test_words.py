@@ -17,6 +17,8 @@ def is_stale(read, write, history, kind):
     if read.op != "read" or write.op == "read" or not write.before(read) or write.values[0] in read.values:
         return False
     sources = [each for each in history if each.op != "read" and each.values == read.values and not read.before(each)]
+    if len(sources) == 1 and any(each.values == read.values and each.before(write) for each in history):
+        return True  # a read shows that the source had happened, whenever it was answered
     return kind != "register" or all(each.answered is not None and each.answered <= write.invoked for each in sources)
 
 
@@ -71,3 +73,22 @@ def test_copies_that_differ_for_good_are_not_sequentially_consistent_and_the_ver
         "  Carol read 1 in a final read",
         "  Dan read 2 in a final read",
     ]
+
+
+def test_a_final_value_that_no_write_explains_proves_no_loss():
+    history = History("register", initial=0)
+    history.write("Alice", 1, lambda: True)
+    history.write("Alice", 2, lambda: False)
+    history.read("Bob", lambda: 2, final=True)
+    assert (history.decide().lost, history.decide().why_no_more.anomaly) == (0, "unwritten value")
+
+
+def test_a_write_is_lost_if_the_final_value_was_read_before_it_although_its_writer_got_no_answer():
+    calls = [("A", "write", (1,), 0, None), ("B", "read", (1,), 1, 2), ("B", "write", (2,), 3, 4)]
+    assert decide([*(Operation(*each) for each in calls), FinalRead("C", "read", (1,), 5, 6)], "register").lost == 1
+
+
+def test_a_violation_stays_in_the_summary_of_a_verdict_whose_final_read_has_failed():
+    kept = decide([Operation("A", "add", ("",), 0, 1), Operation("B", "read", (), 2, 3)], "set").in_doubt("of this")
+    assert kept.summary == "not linearizable, and otherwise unknown, because of this"
+    assert kept.why_no_more.calls == ("A added ''", "B read nothing")

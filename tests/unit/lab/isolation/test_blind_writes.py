@@ -12,7 +12,7 @@ from benchmarks import isolation as simulation
 from pghc import Transaction, decide
 from pghc.errors import BadInput
 from pghc.lab.consistency import search
-from pghc.lab.isolation import pruning
+from pghc.lab.isolation import guesses, pruning
 from pghc.lab.isolation.judge import Judge
 from tests.helpers.referee import Referee
 from tests.helpers.transactions import LEVELS, SERIAL, SNAPSHOT, STRICT, keeps, story
@@ -85,8 +85,8 @@ def test_past_the_limit_of_pruning_writes_in_real_time_still_get_a_definite_verd
 def test_past_the_limit_of_pruning_an_unknown_verdict_names_that_limit(monkeypatch):
     monkeypatch.setattr(pruning, "MOST_TRANSACTIONS", 299)
     monkeypatch.setattr(search, "MOST_STEPS", 0)
-    verdict = decide(without_times(simulation.simulated(simulation.blind_writes, 300)), "transactions", initial=NOTHING)
-    assert SERIAL in verdict.unknown
+    verdict = decide(without_times(simulation.committed(simulation.blind_writes, 300)), "transactions", initial=NOTHING)
+    assert SNAPSHOT in verdict.unknown
     assert "With blind writes, the checker can order 299 transactions" in str(verdict)
 
 
@@ -95,3 +95,28 @@ def test_garbage_collection_is_as_before_after_a_verdict_and_after_a_refusal():
     with pytest.raises(BadInput):
         decide([], "transactions")
     assert gc.isenabled()
+
+
+def lagging(chance):
+    """Thirty clients, whose snapshots are up to ten commits old, and who mostly write."""
+    free, calls = [0] * 30, []
+    for _ in range(600):
+        client = free.index(min(free))
+        began = free[client] + 1
+        free[client] = began + chance.randint(2, 100)
+        calls.append((chance.uniform(began, free[client]), client, began, free[client]))
+    states = [dict.fromkeys(range(60))]
+    for n, (_, client, began, ended) in enumerate(sorted(calls)):
+        state, keys = states[max(0, n - chance.randint(0, 10))], chance.sample(range(60), 3)
+        steps = [("read", key, state[key]) if chance.random() < 0.3 else ("write", key, n) for key in keys]
+        states.append(states[-1] | {key: value for op, key, value in steps if op == "write"})
+        ending = (None, "unknown") if chance.random() < 0.05 else (ended,)
+        yield Transaction(f"client {client}", steps, began, *ending)
+    yield Transaction("auditor", [("read", *pair) for pair in states[-1].items()], 9000, 9001, final=True)
+
+
+@pytest.mark.parametrize(("attempts", "unknown"), [(1, (SERIAL,)), (guesses.MOST_ATTEMPTS, ())])
+def test_a_guess_that_leads_nowhere_is_taken_back(attempts, unknown, monkeypatch):
+    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    monkeypatch.setattr(guesses, "MOST_ATTEMPTS", attempts)
+    assert decide(lagging(Random(13)), "transactions").unknown == unknown

@@ -105,7 +105,7 @@ def test_a_call_whose_end_is_not_known_lasts_until_the_next_of_its_process_or_un
     history = [
         each._replace(invoked=each.invoked * 10**6) for each in story("A w x 1 ?; B w x 2 ? | A w x 3 ? | C w x 4 ?")
     ]
-    assert sorted(bars_of(decide(history, "transactions").timeline())) == [(0, 10), (0, 20), (10, 20), (20, 20)]
+    assert sorted(bars_of(decide(history, "transactions").timeline())) == [(0, 10), (0, 21), (10, 21), (20, 21)]
 
 
 def test_a_timeline_has_few_artists_for_many_calls_and_refuses_too_many_processes():

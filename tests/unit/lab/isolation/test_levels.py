@@ -194,7 +194,17 @@ def test_the_verdict_leads_with_a_sentence_shows_only_what_matters_and_ends_with
 
 def test_a_dirty_read_names_the_value_that_was_read():
     assert "T1 saw T0's write x = 1" in str(judged("A w x 1, w x 2; B r x 1"))
+    assert "T1 saw T0's write x = 1" in str(judged("A w x 2, w x 1; B r x 0, r x 1, w x 2, r x 2"))
     assert "T0: A wrote x = 1, and failed" in str(judged("A w x 1 !; B r x 1"))
+
+
+def test_long_values_that_look_alike_when_they_are_shortened_are_told_apart():
+    appends = "; ".join(f"P{n} a log {n}" for n in range(1, 13))
+    verdict = judged(f"{appends}; B r log 1 2 3 4 5 6 7 8 9 10 11 12; C r log 1 2 3 4 6 5 7 8 9 10 11")
+    assert "Two values of log first differ in “…, 3, 4, 5, 6, 7,…” and “…, 3, 4, 6, 5, 7,…”" in str(verdict)
+    old, new = (f"{'a' * 20}{n}{'b' * 20}" for n in (1, 2))
+    history = [Transaction("A", [("write", "x", new)], 0, 1), Transaction("B", [("read", "x", old)], 2, 3)]
+    assert "“…aaaaaaaa2bbbbbbb…” and “…aaaaaaaa1bbbbbbb…”" in str(decide(history, "transactions", initial={"x": old}))
 
 
 def test_a_cycle_through_many_versions_of_a_key_is_cut_down_to_its_ends():
@@ -246,7 +256,7 @@ def test_a_search_that_gives_up_says_unknown_and_how_to_avoid_that(monkeypatch):
     verdict = judged("A w x 1 | B r x 1")
     assert (bool(verdict), verdict.strongest, verdict.unknown) == (False, "unknown", LEVELS[:4])
     assert verdict.summary.startswith("The history keeps read committed, and it is unknown whether it is strictly")
-    assert "never write a value twice" in str(verdict)
+    assert str(verdict).endswith("For a definite verdict, read each key before you write it.")
 
 
 # Lost data
@@ -294,6 +304,9 @@ def test_a_final_read_counts_the_acknowledged_writes_that_it_lacks(text, lost, s
         ("A w x 1, w y 1; B w x 2, w y 2 | C r x 2, r y 1 .", "none", "dirty write", "The history breaks read"),
         ("A w x 1; B w x 2 | C r x 1 .; D r x 2 .", "none", "divergence", "The copies differ for good"),
         ("A w x 1 ?; B w y 1 | C r x 0, r y 1 . | D r x 1, r y 1 .", "none", "divergence", "The copies differ"),
+        ("A w x 1 ? | B r x 1 | B w x 2 | C r x 1 .", COMMITTED, "lost write", "Data is lost"),
+        ("A w x 1, w y 1; B r y 1, w x 2, w y 2 | C r x 1, r y 2 .", "none", "G-single", "Data is lost"),
+        ("A a log 1 | B a log 2 | C r log 2 1 .", SESSION, "reordering", "The history is serializable in"),
         ("A w x 1 | B r x 1 . | A w x 2 | B r x 2 .", STRICT, "", "The history is strictly"),
         ("A w x 1 | B r x 0 | C r x 1 .", SESSION, "stale read", "The history is serializable in"),
     ],
