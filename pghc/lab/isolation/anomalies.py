@@ -17,7 +17,7 @@ from pghc.lab.isolation.levels import COMMITTED, SERIAL, SESSION, SNAPSHOT, STRI
 
 
 class Anomaly(NamedTuple):
-    """``name`` is empty if there is neither a name nor a cycle. ``code``: Adya's class of a popular name."""
+    """The words for some evidence. ``name`` may be empty without a cycle. ``code``: the class of a popular name."""
 
     name: str
     code: str
@@ -74,7 +74,7 @@ Predicate = Callable[[Case], bool]
 
 
 class Definition(NamedTuple):
-    """``against``: the levels whose evidence may get this name. With any other, it would contradict the verdict."""
+    """An anomaly with its predicate. It names only evidence ``against`` these levels, or it would deny a kept one."""
 
     anomaly: Anomaly
     against: Collection[Level]
@@ -89,8 +89,9 @@ NAMELESS = Anomaly("", "", "no order explains what these transactions have read"
 def anomaly_of(case: Case, level: Level) -> Anomaly:
     """The anomaly of this evidence against the level."""
     # An order of writes that rests on an rw edge holds only if the level does. The server may have had another
-    is_certain = all(each.why != "rw" for each in case.evidence.premises)
-    for anomaly, against, holds in DEFINITIONS if is_certain else ():
+    if any(each.why == "rw" for each in case.evidence.premises):
+        return _class_of(case, level)
+    for anomaly, against, holds in DEFINITIONS:
         if level in against and holds(case):
             return anomaly
     return _class_of(case, level) if case.cycle else NAMELESS

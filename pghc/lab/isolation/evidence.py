@@ -27,7 +27,7 @@ class Dependency(NamedTuple):
 
 
 class Evidence(NamedTuple):
-    """``numbers``: the transactions, in the order of their cycle if they form one. Only `anomalies` gives it a name.
+    """The ``numbers`` of some transactions, in the order of their cycle if they form one. `anomalies` names it.
 
     ``premises``: the dependencies from which the derived ones follow, each after those that it needs itself.
     """

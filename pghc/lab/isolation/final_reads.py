@@ -19,7 +19,7 @@ Writes = Mapping[Hashable, list[Write]]
 
 
 class Losses(NamedTuple):
-    """``loss`` is None without a final read. ``evidence``: the first of the ``losers``, and the final read."""
+    """The ``loss``, or None without a final read. ``evidence``: the first of the ``losers``, and the final read."""
 
     loss: Loss | None
     losers: frozenset[int]
@@ -28,8 +28,10 @@ class Losses(NamedTuple):
 
 def differ_for_good(facts: Facts, finals: Sequence[int]) -> Evidence | None:
     """Two of these final reads with different values of a key, although no change of it was left for the later one."""
+    if len(finals) < 2:
+        return None
     last_change: dict[Hashable, float] = {}  # when it was acknowledged, or else when it began
-    for n, transaction in enumerate(facts.transactions if len(finals) > 1 else ()):
+    for n, transaction in enumerate(facts.transactions):
         for op, key, _ in transaction.steps:
             if op != "read" and transaction.outcome != "failed":
                 time = transaction.invoked if transaction.answered is None else facts.ends[n]
@@ -68,9 +70,11 @@ def lost_writes(facts: Facts, proven: Iterable[Dependency]) -> Losses:
         return Losses(None, frozenset(), None)
     writes: dict[Hashable, list[Write]] = defaultdict(list)
     for n, each in enumerate(transactions):
+        if each.outcome != "committed":
+            continue
         appends = [step for step in each.steps if step.op == "append"]
         last_writes = {step.key: step for step in each.steps if step.op == "write"}
-        for step in [*appends, *last_writes.values()] if each.outcome == "committed" else ():
+        for step in [*appends, *last_writes.values()]:
             writes[step.key].append((n, step))
     earlier = {n: _before(facts, transactions[n], writes) for n in facts.finals}
     missing = {n: _missing(facts, transactions[n], earlier[n]) for n in facts.finals}

@@ -86,6 +86,7 @@ class _Prover:
                     premises[each] = None
 
         add(grounds_of_first)
-        for each in cycle[1:] if grounds_of_first else cycle:
+        unexplained = cycle[1:] if grounds_of_first else cycle
+        for each in unexplained:
             add(self.grounds(each) if each.given else ())
         return of_cycle(cycle, list(premises))

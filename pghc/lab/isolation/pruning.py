@@ -26,9 +26,11 @@ def prune(demands: Demands, rivals: Rivals, facts: Facts) -> Closure | None:
     rounds = 0
     while order := in_order(demands.edges, demands.effects):
         closure = Closure(demands, rivals, [n for n in order if n in facts.sure], order)
-        rounds += 1
         size = len(demands.edges)
-        for key, writers in rivals.items() if rounds <= MOST_ROUNDS else ():
+        rounds += 1
+        if rounds > MOST_ROUNDS:
+            return closure
+        for key, writers in rivals.items():
             for writer in writers:
                 for edge, dependency in closure.consequences(key, writer):
                     demands.edges.setdefault(edge, dependency)
@@ -38,7 +40,7 @@ def prune(demands: Demands, rivals: Rivals, facts: Facts) -> Closure | None:
 
 
 class Closure:
-    """``until``: for each node, itself and all that must come before it, as the bits of an int.
+    """The transitive closure of the edges. ``until``: for each node, itself and all before it, as the bits of an int.
 
     The bits follow the order of the ``commits``, and the bit of a snapshot is just below that of its commit.
     """

@@ -102,7 +102,8 @@ def _broken_promises(kept: Promises) -> dict[Operation, list[str]]:
     why = kept.why_no_more
     if why and not broken.keys() & set(why.operations):
         reads = [each for each in why.operations if each.op == "read"]
-        at_fault = reads[-1:] if why.anomaly == "stale read" else reads
+        goes_back = not why.anomaly and len(reads) == 2 and reads[0].before(reads[1])
+        at_fault = reads[-1:] if why.anomaly == "stale read" or goes_back else reads
         broken |= {
             read: ["final, lacks a write" if why.anomaly == "lost write" else f"not {why.promise}"] for read in at_fault
         }

@@ -29,7 +29,6 @@ def machine(tmp_path: Path) -> Machine:
     (machine.checkout / "tests/suites").mkdir(parents=True)
     for name, lines in LISTS.items():
         (machine.checkout / "tests" / name).write_text("\n".join(["# a comment", *lines]))
-    machine.links("xargs")
     return machine
 
 

@@ -117,6 +117,6 @@ def lagging(chance):
 
 @pytest.mark.parametrize(("attempts", "unknown"), [(1, (SERIAL,)), (guesses.MOST_ATTEMPTS, ())])
 def test_a_guess_that_leads_nowhere_is_taken_back(attempts, unknown, monkeypatch):
-    monkeypatch.setattr(search, "MOST_STEPS", 0)
+    monkeypatch.setattr(search, "MOST_STEPS", 60_000)
     monkeypatch.setattr(guesses, "MOST_ATTEMPTS", attempts)
     assert decide(lagging(Random(13)), "transactions").unknown == unknown
