@@ -10,7 +10,7 @@ from pghc.lab.live.events import field
 from tests.helpers.browsing import part
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.playing import Played, play
-from tests.helpers.release import RELEASED, VERSION_0_7, unpack
+from tests.helpers.release import VERSION_0_8, VERSION_0_7, unpack
 
 VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
 
@@ -174,7 +174,7 @@ def test_a_lost_region_has_no_entry_that_its_rebuild_copies_later(tab: Page, tmp
         pytest.param("0808f06", "causal", "The run of causal has ended", marks=VARIANT),
         pytest.param(VERSION_0_7, "naive-none", "Each region counts alone, so the chain has forked", marks=VARIANT),
         (VERSION_0_7, "causal-cut", "The run of causal has ended"),
-        (RELEASED, "causal-cut", "The run of causal has ended"),
+        (VERSION_0_8, "causal-cut", "The run of causal has ended"),
     ],
 )
 def test_a_recording_of_a_released_version_plays_and_an_append_can_be_followed_in_it(

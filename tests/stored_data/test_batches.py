@@ -17,7 +17,7 @@ from pghc.core import BatchWriter, Sequencer, verify
 from pghc.lab.database import Database
 from tests.helpers import ROOT
 from tests.helpers.ordered import catch_up, end, everywhere, one_batch
-from tests.helpers.release import RELEASED
+from tests.helpers.release import VERSION_0_8
 from tests.helpers.waiting import until
 
 US, AP = "us-east", "ap-south"
@@ -26,7 +26,7 @@ US, AP = "us-east", "ap-south"
 @pytest.fixture(scope="module")
 def released_core(files_of, tmp_path_factory):
     folder = tmp_path_factory.mktemp("project")
-    shutil.copytree(files_of(RELEASED) / "pghc/core", folder / "released_order")
+    shutil.copytree(files_of(VERSION_0_8) / "pghc/core", folder / "released_order")
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(folder)
         return importlib.import_module("released_order")
@@ -96,6 +96,6 @@ def test_the_released_writer_fills_a_batch_after_a_fault_without_waiting_for_eac
 
 
 def test_transfers_of_batches_and_the_released_writer_happen_once_under_random_faults(cluster, files_of):
-    done = trial(cluster, seed=2, batches=True, released=files_of(RELEASED))
+    done = trial(cluster, seed=2, batches=True, released=files_of(VERSION_0_8))
     assert not done.complaints, done
     assert done.outcomes["acknowledged"], done

@@ -11,13 +11,13 @@ import pytest
 
 from pghc.course.copies.lesson_files import CHECKOUT
 from pghc.course.copies.student_copy import RECORD, find
-from tests.helpers.release import RELEASED, environment
+from tests.helpers.release import VERSION_0_8, environment
 
 #: The two versions whose lessons have no folders.
 FLAT = ["2fb4eb7", "0808f06"]
 without_folders = pytest.mark.parametrize("commit", FLAT)
 #: The newest and the oldest version whose lessons have folders.
-IN_FOLDERS = [RELEASED, "997a494"]
+IN_FOLDERS = [VERSION_0_8, "997a494"]
 with_folders = pytest.mark.parametrize("commit", IN_FOLDERS)
 each_layout = pytest.mark.parametrize("commit", [*IN_FOLDERS, *FLAT])
 
@@ -43,7 +43,7 @@ def released(commit: str, files_of: Callable[[str], Path]) -> Path:
 @pytest.fixture
 def copy(commit: str, released: Path, tmp_path: Path) -> Path:
     """As the released code makes it."""
-    functions = {"0808f06": "pghc.cli.lessons import renew", RELEASED: "pghc.course.copies.student_copy import update"}
+    functions = {"0808f06": "pghc.cli.lessons import renew", VERSION_0_8: "pghc.course.copies.student_copy import update"}
     function = functions.get(commit, "pghc.cli.copies import update")
     code = f"from pathlib import Path; from {function} as copy; copy(Path('copy'), Path(input()), '0.1.0')"
     subprocess.run(

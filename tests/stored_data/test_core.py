@@ -11,7 +11,7 @@ import pytest
 from pghc.core import approve_setup, install, verify
 from pghc.lab.database import Database
 from tests.helpers import ROOT
-from tests.helpers.release import RELEASED, VERSION_0_7, environment
+from tests.helpers.release import RELEASED, VERSION_0_8, VERSION_0_7, environment
 
 ACCOUNT = """
 create table account (id int primary key, balance int check (balance >= 0));
@@ -38,7 +38,7 @@ def primaries_of(db):
     return {region: db[region] for region in db.regions}
 
 
-@pytest.mark.parametrize("release", [RELEASED, VERSION_0_7, "997a494"], ids=["with a note", "with ids", "without ids"])
+@pytest.mark.parametrize("release", [VERSION_0_8, VERSION_0_7, "997a494"], ids=["with a note", "with ids", "without ids"])
 def test_the_chain_goes_on_before_and_after_the_tables_are_installed_again(cluster, files_of, release):
     released = files_of(release)
     with Database(cluster, (released / "pghc/core/schema.sql").read_text() + ACCOUNT) as db:
@@ -51,6 +51,28 @@ def test_the_chain_goes_on_before_and_after_the_tables_are_installed_again(clust
             install(db[region])  # a program may call it at every start
         assert shop(ROOT, db) == 910
         assert shop(released, db) == 880
+        assert db.settle(120)
+        assert db.differences() == []
+        assert verify(*(db[region] for region in db.regions))
+
+
+APPROVE = """
+import json, sys, psycopg
+from pghc.core import approve_setup
+primaries = json.load(sys.stdin)["primaries"]
+approve_setup({name: psycopg.connect(**options, autocommit=True) for name, options in primaries.items()})
+print(len(primaries))
+"""
+
+
+def test_the_chain_goes_on_with_the_record_that_the_release_has_approved(cluster, files_of):
+    released = files_of(RELEASED)
+    with Database(cluster, (released / "pghc/core/schema.sql").read_text() + ACCOUNT) as db:
+        for region in db.regions:  # the lab has approved it
+            db[region].execute("comment on column chain.hash is null; comment on column chain.zk_id is null")
+        assert shop(released, db, "-c", APPROVE) == 3
+        assert shop(released, db) == 970
+        assert shop(ROOT, db) == 940
         assert db.settle(120)
         assert db.differences() == []
         assert verify(*(db[region] for region in db.regions))
@@ -71,7 +93,7 @@ print(trim_chain({name: connect(name) for name in given["primaries"]}, writer, k
 
 
 def test_a_chain_that_the_release_has_trimmed_is_valid_once_it_is_approved(cluster, files_of):
-    released = files_of(RELEASED)
+    released = files_of(VERSION_0_8)
     with Database(cluster, (released / "pghc/core/schema.sql").read_text() + ACCOUNT) as db:
         for region in db.regions:  # as the release has left it
             with db.connect(region, admin=True) as admin:

@@ -16,16 +16,16 @@ from pghc.cluster.embedded.backend import Embedded
 from tests.helpers import ROOT
 from tests.helpers.commands import output_of
 from tests.helpers.plain_readers import overtake, polling
-from tests.helpers.release import RELEASED, environment
+from tests.helpers.release import RELEASED, VERSION_0_8, environment
 from tests.helpers.waiting import until
 
 pytestmark = pytest.mark.timeout(900)  # a test may include the set-up
 
 
-@pytest.fixture(scope="module")
-def old(files_of: Callable[[str], Path], tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Any]]:
+@pytest.fixture(scope="module", params=[RELEASED, VERSION_0_8])
+def old(request, files_of: Callable[[str], Path], tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Any]]:
     """What the released code has made, and where; today's `pghc` has used its cluster, and stopped it."""
-    released, directory = files_of(RELEASED), tmp_path_factory.mktemp("old")
+    released, directory = files_of(request.param), tmp_path_factory.mktemp("old")
     command = [sys.executable, "-P", str(Path(__file__).with_name("format_5.py")), str(directory)]
     pipe = subprocess.PIPE
     options = {"env": environment(released), "cwd": released, "stdin": pipe, "stdout": pipe}

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.helpers import ROOT
-from tests.helpers.release import RELEASED, VERSION_0_7, environment
+from tests.helpers.release import RELEASED, VERSION_0_8, VERSION_0_7, environment
 
 JUDGE = """
 import pathlib, sys
@@ -25,7 +25,7 @@ HISTORIES = Path(__file__).with_name("histories_of_0808f06")
 @pytest.mark.parametrize(
     ("version", "folder"),
     [
-        *((version, "docs/recordings") for version in (RELEASED, VERSION_0_7, "0808f06")),
+        *((version, "docs/recordings") for version in (RELEASED, VERSION_0_8, VERSION_0_7, "0808f06")),
         pytest.param("0808f06", HISTORIES, id="runs"),
     ],
 )
@@ -36,6 +36,6 @@ def test_each_file_has_the_same_verdict_and_as_many_entries(files_of, version, f
         command = [sys.executable, "-P", "-c", JUDGE.format(imports=imports), old / folder]
         return subprocess.check_output(command, env=environment(tree), text=True, timeout=240)
 
-    then, now = judge(old, IMPORTS if version == RELEASED else EARLIER_IMPORTS), judge(ROOT, IMPORTS)
+    then, now = judge(old, IMPORTS if version in (RELEASED, VERSION_0_8) else EARLIER_IMPORTS), judge(ROOT, IMPORTS)
     assert {"True", "False"} <= {*then.split()}
     assert now == then

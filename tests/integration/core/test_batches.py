@@ -417,6 +417,7 @@ def test_a_mistake_is_refused_after_a_harmless_block_on_the_same_tables(writer, 
     ],
     ids=["table", "schema", "actions"],
 )
+@pytest.mark.exhaustive("each case takes a minute, and another test has this refusal without a batch")
 def test_a_table_that_has_left_the_publication_is_refused_even_within_a_batch(db, writer, published, change):
     alter, primaries = "alter publication everything", {region: db[region] for region in db.regions}
     with db.connect(US, admin=True) as admin:

@@ -115,8 +115,7 @@ def lagging(chance):
     yield Transaction("auditor", [("read", *pair) for pair in states[-1].items()], 9000, 9001, final=True)
 
 
-@pytest.mark.parametrize(("attempts", "unknown"), [(1, (SERIAL,)), (guesses.MOST_ATTEMPTS, ())])
-def test_a_guess_that_leads_nowhere_is_taken_back(attempts, unknown, monkeypatch):
-    monkeypatch.setattr(search, "MOST_STEPS", 60_000)
-    monkeypatch.setattr(guesses, "MOST_ATTEMPTS", attempts)
-    assert decide(lagging(Random(13)), "transactions").unknown == unknown
+def test_a_guess_that_leads_nowhere_is_taken_back(monkeypatch):
+    assert decide(lagging(Random(13)), "transactions").unknown == ()
+    monkeypatch.setattr(guesses, "MOST_ATTEMPTS", 1)
+    assert decide(lagging(Random(13)), "transactions").unknown == (SERIAL,)
