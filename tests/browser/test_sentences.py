@@ -10,7 +10,7 @@ from pghc.lab.live.events import field
 from tests.helpers.browsing import part
 from tests.helpers.cases import exhaustive_except
 from tests.helpers.playing import Played, play
-from tests.helpers.release import VERSION_0_8, VERSION_0_7, unpack
+from tests.helpers.release import VERSION_0_7, VERSION_0_8, unpack
 
 VARIANT = pytest.mark.exhaustive("a further variant of the same claim")
 

@@ -43,7 +43,10 @@ def released(commit: str, files_of: Callable[[str], Path]) -> Path:
 @pytest.fixture
 def copy(commit: str, released: Path, tmp_path: Path) -> Path:
     """As the released code makes it."""
-    functions = {"0808f06": "pghc.cli.lessons import renew", VERSION_0_8: "pghc.course.copies.student_copy import update"}
+    functions = {
+        "0808f06": "pghc.cli.lessons import renew",
+        VERSION_0_8: "pghc.course.copies.student_copy import update",
+    }
     function = functions.get(commit, "pghc.cli.copies import update")
     code = f"from pathlib import Path; from {function} as copy; copy(Path('copy'), Path(input()), '0.1.0')"
     subprocess.run(

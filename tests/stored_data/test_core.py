@@ -11,7 +11,7 @@ import pytest
 from pghc.core import approve_setup, install, verify
 from pghc.lab.database import Database
 from tests.helpers import ROOT
-from tests.helpers.release import RELEASED, VERSION_0_8, VERSION_0_7, environment
+from tests.helpers.release import RELEASED, VERSION_0_7, VERSION_0_8, environment
 
 ACCOUNT = """
 create table account (id int primary key, balance int check (balance >= 0));
@@ -38,7 +38,9 @@ def primaries_of(db):
     return {region: db[region] for region in db.regions}
 
 
-@pytest.mark.parametrize("release", [VERSION_0_8, VERSION_0_7, "997a494"], ids=["with a note", "with ids", "without ids"])
+@pytest.mark.parametrize(
+    "release", [VERSION_0_8, VERSION_0_7, "997a494"], ids=["with a note", "with ids", "without ids"]
+)
 def test_the_chain_goes_on_before_and_after_the_tables_are_installed_again(cluster, files_of, release):
     released = files_of(release)
     with Database(cluster, (released / "pghc/core/schema.sql").read_text() + ACCOUNT) as db:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.helpers import ROOT
-from tests.helpers.release import RELEASED, VERSION_0_8, VERSION_0_7, environment
+from tests.helpers.release import RELEASED, VERSION_0_7, VERSION_0_8, environment
 
 JUDGE = """
 import pathlib, sys
