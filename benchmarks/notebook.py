@@ -246,6 +246,7 @@ CASES = [
     Case("kept.plot", 500, "operations", lambda _, n: decide(operations(n)).plot),
     Case("kept.timeline", 500, "operations", lambda _, n: decide(operations(n)).timeline),
     Case("kept.table", 500, "operations", lambda _, n: decide(operations(n)).table),
+    Case("kept.counts", 500, "operations", lambda _, n: partial(getattr, decide(operations(n)), "counts")),
     Case("MessageTrace.figure", 5, "rounds", lambda _, n: partial(trace(n).figure, REGIONS, "A protocol")),
     Case("plots.ancestry", 3000, "entries", lambda _, n: partial(plots.ancestry, forked(n))),
     Case("plots.behind_refused", 2000, "writes", lambda _, n: partial(plots.behind_refused, refused(n))),

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Build a kind node image for a machine that reaches no container registry, and print its name. Kubernetes comes from conda-forge and
-# the system from Debian. etcd and CoreDNS are compiled, because conda-forge's are too old for kubeadm.
+# the system from Debian. etcd and CoreDNS are compiled from their Go modules.
 # Needs root, a Docker engine, Go 1.27 and Debian's gcc. Build files: $PGHC_CACHE, outside the tree.
 # `build.sh --programs kind kubectl` only fetches the named programs from conda-forge, which needs none of these. kubectl-1.N is another version.
 . "$(dirname "$0")/../surroundings.sh"

@@ -172,6 +172,10 @@ class Referee:
             has_seen = self._wrote(source, key, seen) and self._saw_last(a, source, key) and missed[0] == key
             has_seen = has_seen and not self.saw(a, b, key)
             return has_seen and self._wrote(b, *missed) and self._leads(source, b, premises) and Edge(a, b, "rw", key)
+        if found := re.fullmatch(r"both changed (\w+), and (.*)", reason):
+            cause = self._edge(a, b, found[2], premises)
+            is_true = self.changes(a, found[1]) and self.changes(b, found[1]) and cause and cause.kind != "rw"
+            return is_true and is_lost_update and Edge(a, b, "ww", found[1])
         return self._plain_edge(a, b, reason)
 
     def _plain_edge(self, a, b, reason):

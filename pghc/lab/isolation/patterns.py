@@ -27,35 +27,36 @@ def lost_update(facts: Facts) -> Evidence | None:
     if times[pair] > 1:
         return of_transactions(replacers[pair][: times[pair] + 1], key)
     one, other, *_ = replacers[pair]
-    missed = {one: Dependency(one, other, "rw", key), other: Dependency(other, one, "rw", key)}
-    for order in (_order_in_reads, _order_in_time):
-        for first, second in ((one, other), (other, one)):
-            if known := order(facts, first, second, key):
-                overwritten, *premises = known
-                return of_cycle(sorted([missed[second], overwritten]), premises)
-    return of_cycle(list(missed.values()))
+    for in_order in (_in_order_of_reads, _in_order_of_time):
+        if found := in_order(facts, one, other, key) or in_order(facts, other, one, key):
+            return found
+    return of_cycle([Dependency(one, other, "rw", key), Dependency(other, one, "rw", key)])
 
 
-def _order_in_reads(facts: Facts, first: int, second: int, key: Hashable) -> list[Dependency]:
-    """If a read shows that the two writers came in this order: their ww edge, and then its premises."""
+def _in_order_of_reads(facts: Facts, first: int, second: int, key: Hashable) -> Evidence | None:
+    """The lost update with its ww edge, if a read shows that the two writers came in this order."""
     if key in facts.lists and facts.read_in_order(first, second, key):
-        return [Dependency(first, second, "ww", key)]
+        return _overwritten(Dependency(first, second, "ww", key))
     direct = facts.dependencies.get((first, second))
     if direct and direct.why != "rw" and direct.key != key:
-        return [Dependency(first, second, "ww", key, (first, second)), direct]
+        return _overwritten(Dependency(first, second, "ww", key, (first, second)))._replace(keys=(key, direct.key))
     last = key, facts.effects[second].writes[key]
     for n in facts.finals:
         has_seen_second = last in facts.told_reads[n] and facts.sources(last, n) == [second]
         if has_seen_second and facts.ends[first] < facts.transactions[n].invoked:
-            return [Dependency(first, second, "ww", key, (first, n)), Dependency(first, n, "final")]
-    return []
+            return _overwritten(Dependency(first, second, "ww", key, (first, n)), Dependency(first, n, "final"))
+    return None
 
 
-def _order_in_time(facts: Facts, first: int, second: int, key: Hashable) -> list[Dependency]:
-    """As `_order_in_reads`, if one writer ended before the other began."""
+def _in_order_of_time(facts: Facts, first: int, second: int, key: Hashable) -> Evidence | None:
+    """The lost update with its ww edge, if the first writer ended before the second began."""
     if facts.ends[first] < facts.transactions[second].invoked:
-        return [Dependency(first, second, "ww", key, (first, second)), Dependency(first, second, "real time")]
-    return []
+        return _overwritten(Dependency(first, second, "ww", key, (first, second)))
+    return None
+
+
+def _overwritten(order: Dependency, *premises: Dependency) -> Evidence:
+    return of_cycle(sorted([order, Dependency(order.later, order.earlier, "rw", order.key)]), premises)
 
 
 def non_repeatable_read(facts: Facts) -> Evidence | None:

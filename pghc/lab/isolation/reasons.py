@@ -2,12 +2,29 @@
 
 from collections.abc import Hashable
 
-from pghc.lab.isolation.evidence import Dependency
+from pghc.lab.isolation.evidence import Dependency, Evidence
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.transactions import Step, shown_key
 
 
-def reason_of(facts: Facts, dependency: Dependency) -> str:
+def reasons_of(facts: Facts, evidence: Evidence) -> dict[Dependency, str]:
+    """The reason of each premise and of each dependency."""
+    reasons = {}
+    for each in (*evidence.premises, *evidence.dependencies):
+        is_direct = each.given == (each.earlier, each.later) and not evidence.premises
+        reasons[each] = _direct_order(facts, each) if is_direct else _reason(facts, each)
+    return reasons
+
+
+def _direct_order(facts: Facts, writes: Dependency) -> str:
+    """The two writers of a lost update have an order because of another key, or else because of their times."""
+    cause = facts.dependencies.get((writes.earlier, writes.later))
+    if cause is None or cause.why == "rw" or cause.key == writes.key:
+        cause = Dependency(writes.earlier, writes.later, "real time")
+    return f"both changed {shown_key(writes.key)}, and {_reason(facts, cause)}"
+
+
+def _reason(facts: Facts, dependency: Dependency) -> str:
     earlier, later, why, key, given = dependency
     match why:
         case "process":

@@ -13,7 +13,7 @@ from pghc.lab.isolation.anomalies import Anomaly
 from pghc.lab.isolation.evidence import MOST_SHOWN, Dependency, Evidence
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.levels import LEVELS, Level
-from pghc.lab.isolation.reasons import reason_of
+from pghc.lab.isolation.reasons import reasons_of
 from pghc.lab.isolation.transactions import Step, Transaction, Values, hidden_differences, in_words
 
 
@@ -41,7 +41,7 @@ class Violation:
         those = {n: history[n]._replace(steps=_about(keys, history[n].steps)) for n in evidence.numbers}
         name = f"{anomaly.name} ({anomaly.code})" if anomaly.code else anomaly.name
         title = capitalized(f"{name}: {anomaly.sentence}" if name else anomaly.sentence)
-        reasons = {each: reason_of(facts, each) for each in (*evidence.premises, *evidence.dependencies)}
+        reasons = reasons_of(facts, evidence)
         return cls(level, anomaly.name, title, those, evidence.dependencies, evidence.premises, reasons)
 
     def lines(self) -> list[str]:

@@ -166,6 +166,13 @@ def test_a_lost_update_has_its_ww_edge_whenever_the_order_of_the_writes_is_known
     assert ("Whichever write came last" in str(why)) == ("ww" not in edges)
 
 
+def test_the_ww_edge_of_a_lost_update_says_in_one_line_how_its_order_is_known():
+    assert "because both changed x, and T0 ended before T1 began" in str(judged("A r x 0, w x 1 | B r x 0, w x 2"))
+    verdict = judged("A r x 0, r y 1, w x 1; B r x 0, w x 2, w y 1")
+    assert "because both changed x, and T0 saw T1's write y = 1" in str(verdict)
+    assert "T1: B read x = 0, wrote x = 2, wrote y = 1" in str(verdict)
+
+
 def test_an_append_that_no_read_has_is_not_said_to_come_after_another():
     why = judged("A a log 1 | B a log 2 | C r log 2").why_no_more
     assert "changed" not in str(why)
