@@ -381,5 +381,5 @@ class Referee:
             if n in self.shown:
                 excerpt.append(each._replace(outcome="committed", answered=self._end(n)) if n in self.sure else each)
             elif n in self.possible and writes:
-                excerpt.append(each._replace(steps=writes, process=n, answered=None, outcome="unknown"))
+                excerpt.append(each._replace(steps=writes, answered=None, outcome="unknown"))
         return len(self.cycle) < 2 and (len(excerpt) > 9 or not keeps(excerpt, self.initial, self.level))

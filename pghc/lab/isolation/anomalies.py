@@ -246,8 +246,7 @@ def _is_read_only_anomaly(case: Case) -> bool:
 @_defines("stale read", "", "a transaction has missed a write that had ended before it began", SESSION, STRICT)
 def _is_stale_read(case: Case) -> bool:
     if not case.cycle:
-        found = patterns.stale_read(case.facts, case.shown)
-        return found is not None and set(found.numbers) <= set(case.shown)
+        return patterns.stale_read(case.facts, case.shown, case.shown) is not None
     reader, writer = case.cycle[0].earlier, case.cycle[0].later
     has_ended = case.facts.ends[writer] < case.facts.transactions[reader].invoked
     return case.has_shape("rw", "time") or (case.kinds.count("rw") == 1 and has_ended)

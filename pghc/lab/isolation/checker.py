@@ -24,7 +24,7 @@ def levels_of(transactions: Iterable[Transaction], initial: object) -> Levels:
     facts = Facts(found, first_values)
     judge = Judge(facts)
     divergence = differ_for_good(facts, facts.finals)
-    of_loss = patterns.stale_read(facts, facts.finals) if facts.finals else None
+    of_loss = patterns.stale_read(facts, facts.finals, facts.sure) if facts.finals else None
     losses = lost_writes(facts, missed_by_finals(facts, of_loss))
     answers, level, evidence = _judged(judge, divergence, of_loss or losses.evidence)
     if not losses.losers and (missed := missed_by_finals(facts, evidence)):  # only the cycle has shown this loss

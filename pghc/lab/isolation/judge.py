@@ -52,7 +52,7 @@ class Judge:
             return self._against_read_committed
         if self._against_snapshots or level != STRICT:
             return self._against_snapshots
-        return patterns.stale_read(self.facts, sorted(self.facts.sure))
+        return patterns.stale_read(self.facts, sorted(self.facts.sure), self.facts.sure)
 
     @cached_property
     def _against_snapshots(self) -> Evidence | None:

@@ -74,11 +74,11 @@ def non_repeatable_read(facts: Facts) -> Evidence | None:
     return None
 
 
-def stale_read(facts: Facts, readers: Iterable[int]) -> Evidence | None:
-    """One of these readers began after a write, which began after each possible source of the read had ended."""
+def stale_read(facts: Facts, readers: Iterable[int], writers: Iterable[int]) -> Evidence | None:
+    """A reader began after one of the writers, which began after each possible source of the read had ended."""
     transactions, ends = facts.transactions, facts.ends
     changes: dict[Hashable, list[int]] = defaultdict(list)  # by key, in the order of their ends
-    for n in sorted(facts.sure, key=ends.__getitem__):
+    for n in sorted(writers, key=ends.__getitem__):
         for key in facts.effects[n].writes:
             changes[key].append(n)
     last_begun = {key: list(accumulate(those, max)) for key, those in changes.items()}  # numbers follow the starts
