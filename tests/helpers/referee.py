@@ -38,9 +38,9 @@ class Referee:
     def confirm(self):
         """Raises AssertionError unless each edge and the title are true. Returns the anomaly's name."""
         premises = []
-        for line in self.lines:
+        for place, line in enumerate(self.lines):
             if found := re.fullmatch(r" *T(\d+) must come before T(\d+), because (.*)", line):
-                is_premise = any("With that" in each for each in self.lines[self.lines.index(line) :])
+                is_premise = any("With that" in each for each in self.lines[place:])
                 edge = self._edge(int(found[1]), int(found[2]), found[3], premises)
                 assert edge, line
                 (premises if is_premise else self.cycle).append(edge)

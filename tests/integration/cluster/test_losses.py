@@ -61,10 +61,13 @@ def test_what_the_promoted_replica_had_not_received_comes_from_the_log(lossy: Em
         for replica in replicas:
             lossy.kill(replica)
         rows += [each.append(new_request_id(), 60) for _ in range(3) for each in writers]
-    lossy.lose(primary)
-    for replica in replicas:
-        lossy.start(replica)
-    lossy.promote(region.name)
+    with Faults(lossy).kill(region.api):  # its writer would also insert the entries
+        lossy.lose(primary)
+        for replica in replicas:
+            lossy.start(replica)
+        lossy.promote(region.name)
+        with Primary(lossy.view(region.name), timeout=30) as reader:
+            assert set(rows) <= set(reader.chain())
     check_nothing_lost(lossy, rows)
 
 
