@@ -11,7 +11,6 @@ import pytest
 from benchmarks import isolation as simulation
 from pghc import Transaction, decide
 from pghc.errors import BadInput
-from pghc.lab.consistency import search
 from pghc.lab.isolation import guesses, pruning
 from pghc.lab.isolation.judge import Judge
 from tests.helpers.referee import Referee
@@ -84,7 +83,6 @@ def test_past_the_limit_of_pruning_writes_in_real_time_still_get_a_definite_verd
 
 def test_past_the_limit_of_pruning_an_unknown_verdict_names_that_limit(monkeypatch):
     monkeypatch.setattr(pruning, "MOST_TRANSACTIONS", 299)
-    monkeypatch.setattr(search, "MOST_STEPS", 0)
     verdict = decide(without_times(simulation.committed(simulation.blind_writes, 300)), "transactions", initial=NOTHING)
     assert SNAPSHOT in verdict.unknown
     assert "With blind writes, the checker can order 299 transactions" in str(verdict)
