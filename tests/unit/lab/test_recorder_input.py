@@ -119,6 +119,14 @@ def test_an_outage_gives_an_unknown_verdict_with_its_counts_and_its_timeline():
     assert history.decide().summary == "unknown, because no write was acknowledged"
 
 
+def test_a_write_without_an_answer_is_counted_once():
+    history = History("set")
+    history.write("Alice", 1, lambda: True)
+    history.write("Alice", 2, raising(TimeoutError()))
+    history.read("Bob", lambda: [1])
+    assert history.decide().counts == {"committed": 2, "failed": 0, "unknown": 1}
+
+
 def test_a_violation_during_an_outage_is_still_reported():
     history = History("set")
     history.write("Alice", 1, lambda: False)

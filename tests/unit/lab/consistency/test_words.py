@@ -75,6 +75,23 @@ def test_copies_that_differ_for_good_are_not_sequentially_consistent_and_the_ver
     ]
 
 
+@pytest.mark.parametrize(("kind", "beginning"), [("set", "linearizable"), ("list", "the copies differ for good")])
+def test_final_reads_in_different_orders_are_copies_that_differ_only_in_a_list(kind, beginning):
+    history = History(kind)
+    history.write("Alice", 1, lambda: history.write("Bob", 2, lambda: True))
+    history.read("Carol", lambda: [1, 2], final=True)
+    history.read("Dan", lambda: [2, 1], final=True)
+    assert history.decide().summary.startswith(beginning)
+
+
+def test_two_final_reads_with_a_write_between_them_do_not_show_that_the_copies_differ():
+    history = History("register")
+    for value in (1, 2):
+        history.write("Alice", value, lambda: True)
+        history.read("Bob", lambda value=value: value, final=True)
+    assert history.decide().summary == "linearizable"
+
+
 def test_a_final_value_that_no_write_explains_proves_no_loss():
     history = History("register", initial=0)
     history.write("Alice", 1, lambda: True)

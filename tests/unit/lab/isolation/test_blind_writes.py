@@ -66,6 +66,18 @@ def test_a_derived_edge_has_its_reason_and_its_premise():
     ]
 
 
+def test_a_cycle_gets_no_popular_name_if_its_order_of_writes_rests_on_a_missed_write():
+    why = decide(story("A r x -, w x 1, w y 1; B r y -, w x 2"), "transactions").why_no_more
+    assert [each.why for each in why.premises] == ["rw"]
+    assert (why.anomaly, [each.why for each in why.dependencies]) == ("G-single", ["ww", "rw"])
+
+
+def test_an_edge_that_follows_only_from_a_derived_one_still_gives_a_cycle_and_a_name():
+    verdict = decide(story("A w x 1, w y 1, w z 1; B w y 2, w z 2; C r y 1, w x 3; D r x 1, r z 2"), "transactions")
+    assert (verdict.strongest, verdict.anomaly) == (SNAPSHOT, "read-only anomaly")
+    Referee(verdict).confirm()
+
+
 @pytest.mark.parametrize("keys", [10, 200])
 @pytest.mark.parametrize("has_times", [True, False])
 def test_blind_writes_at_snapshot_isolation_get_a_definite_verdict_and_a_cycle(keys, has_times):

@@ -96,6 +96,18 @@ def test_values_that_only_explain_each_other_prove_no_loss():
     assert (verdict.lost, verdict.strongest) == (0, "none")
 
 
+def test_a_failed_write_after_the_final_reads_does_not_hide_that_the_copies_differ():
+    verdict = judged("A w x 1; B w x 2 | C r x 1 .; D r x 2 . | A w x 3 !")
+    assert verdict.summary.startswith("The copies differ for good")
+    assert verdict.anomaly == "divergence"
+
+
+def test_each_write_is_lost_that_began_after_a_read_of_the_final_value_although_its_writer_got_no_answer():
+    verdict = judged("A w x 1 ? | B r x 1 | B w x 2 | B w x 3 | C r x 1 .")
+    assert verdict.lost == 2
+    assert "Lost: x = 2 and x = 3." in str(verdict)
+
+
 def test_a_register_has_lost_nothing_if_an_unanswered_write_may_have_come_last():
     history = History("register")
     history.write("Alice", 1, raising(TimeoutError()))

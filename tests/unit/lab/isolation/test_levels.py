@@ -14,7 +14,7 @@ from pghc import Transaction, decide
 from pghc.errors import BadInput
 from pghc.lab.consistency import search
 from pghc.lab.consistency.search import Budget, Undecided
-from pghc.lab.isolation import refusals
+from pghc.lab.isolation import cycles, refusals
 from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.judge import Judge
 from pghc.lab.isolation.levels import COMMITTED, LEVELS, SERIAL, SESSION, SNAPSHOT, STRICT, demands_of
@@ -138,6 +138,13 @@ def test_a_reader_that_began_before_both_writes_has_no_stale_read_but_a_causal_r
     reader = Transaction("Carol", [("read", "x", 0), ("read", "y", 1)], 0, 99)
     verdict = decide([reader, *story("A w x 1 | B w y 1")], "transactions", initial=ZEROS)
     assert (verdict.strongest, verdict.anomaly) == (SESSION, "causal reverse")
+
+
+def test_a_cycle_is_no_read_only_anomaly_if_its_two_writers_have_write_skew_without_the_reader(monkeypatch):
+    monkeypatch.setattr(cycles, "MOST_VISITS", 0)  # as in a long history, the shortest cycle is not found
+    monkeypatch.setattr(cycles, "LEAST_ATTEMPTS", 1)
+    why = judged("A r x 0, r y 1; B r x 0, r y 0, w y 1; C w z 1; D r x 0, r y 0, w x 1").why_no_more
+    assert (why.anomaly, [each.why for each in why.dependencies]) == ("G2-item", ["rw", "rw", "wr"])
 
 
 def test_a_cycle_without_a_popular_name_has_its_class_and_a_sentence_about_its_edges():
