@@ -35,7 +35,8 @@ class Loss(NamedTuple):
             return "the copies differ for good, because their final reads disagree"
         writes = f"{self.acknowledged:,} acknowledged write{'' if self.acknowledged == 1 else 's'}"
         if not self.lost:
-            return f"the final reads {'show' if self.is_exact else 'prove'} no loss among {writes}"
+            caveat = "" if self.is_exact else ", but a value that is replaced leaves no trace"
+            return f"the final reads show no loss among {writes}{caveat}"
         count = f"{'' if self.is_exact else 'at least '}{self.lost:,}"
         return f"data is lost, because the final read of {self.reader} lacks {count} of {writes}"
 
@@ -43,10 +44,12 @@ class Loss(NamedTuple):
     def notes(self) -> list[str]:
         """What a verdict says after its first sentence."""
         if not self.lost:
-            return [] if self.finals_differ else [capitalized(str(self))]
+            return [] if self.finals_differ or not self.acknowledged else [capitalized(str(self))]
         which = "The lost writes include" if self.lost > len(self.examples) else "Lost:"
         lost = f"{which} {listed(self.examples)}"
-        return [lost, "The final reads differ from each other"] if self.finals_differ else [lost]
+        return (
+            [f"{lost}, for {self.reader}", "The final reads differ from each other"] if self.finals_differ else [lost]
+        )
 
 
 def check_finals(count: int) -> None:

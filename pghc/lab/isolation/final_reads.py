@@ -42,14 +42,14 @@ def differ_for_good(facts: Facts, finals: Sequence[int]) -> Evidence | None:
             if last_change.get(key, math.inf) < facts.transactions[n].invoked:
                 other, others_value = first.setdefault(key, (n, value))
                 if other != n and others_value != value:
-                    writers = (_only_writer(facts, key, each) for each in (others_value, value))
-                    return of_transactions([*(each for each in writers if each is not None), other, n], key)
+                    numbers = [*_only_writer(facts, key, others_value), other, *_only_writer(facts, key, value), n]
+                    return of_transactions(numbers, key)
     return None
 
 
-def _only_writer(facts: Facts, key: Hashable, value: Hashable) -> int | None:
+def _only_writer(facts: Facts, key: Hashable, value: Hashable) -> list[int]:
     sources = facts.sources((key, value), reader=len(facts.transactions))
-    return sources[0] if len(sources) == 1 and sources != [INITIAL] else None
+    return sources if len(sources) == 1 and sources != [INITIAL] else []
 
 
 def missed_by_finals(facts: Facts, evidence: Evidence | None) -> list[Dependency]:

@@ -109,8 +109,8 @@ class Judge:
                 guess.edges |= dict.fromkeys(guessed_edges(closure, partial(self._likely_time, level)))
                 if self._is_quickly_ordered(level, guess):
                     return True
-        elif self.facts.blind_rivals and not can_prune(self.facts):
-            raise Undecided  # without pruning, the search would take long, and seldom succeed
+        elif level != STRICT and self.facts.blind_rivals and not can_prune(self.facts):
+            raise Undecided  # without pruning and without real time, a long search seldom succeeds
         search = self._search(level, demands, budget)
         if search.order() is not None:
             return True

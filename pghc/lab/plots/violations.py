@@ -25,14 +25,12 @@ def cycle(verdict: Levels) -> Plot:
     assert violation
     texts = {n: _lines(each) for n, each in list(violation.transactions.items())[:MOST_SHOWN]}
     height = _LINE * (max(map(len, texts.values())) + 1) + 0.25
-    in_cycle = {n for each in violation.dependencies for n in (each.earlier, each.later)} or set(texts)
+    in_cycle = {n for each in violation.dependencies for n in (each.earlier, each.later)}
     ring, others = [n for n in texts if n in in_cycle], [n for n in texts if n not in in_cycle]
     places = dict(zip(ring, _ring(len(ring), height + _GAP), strict=True))
-    depth = -min(place.y for place in places.values())
-    for index, n in enumerate(others):  # the transactions of the premises, in rows of two
-        places[n] = Position(
-            _COLUMN if index % 2 else -_COLUMN, -depth - (height + _MARGIN) * (1 + index // 2) - _MARGIN
-        )
+    top = min(place.y for place in places.values()) - height - 2 * _MARGIN if ring else 0
+    for index, n in enumerate(others):  # the transactions without an arrow, in rows of two
+        places[n] = Position(_COLUMN if index % 2 else -_COLUMN, top - (height + _MARGIN) * (index // 2))
     bottom = min(place.y for place in places.values()) - height / 2 - _MARGIN
     notes = _notes(violation)
     if notes and len(places) == 2:

@@ -171,7 +171,8 @@ def test_the_workflow_runs_the_suites_whose_files_have_changed_and_weekly_all(ma
     git("init"), git("add", "."), git("commit", "-m", "Begin"), git("tag", "base")
     (machine.checkout / changed).parent.mkdir(parents=True, exist_ok=True)
     (machine.checkout / changed).write_text("new")
-    git("add", "."), git("commit", "-m", "Change")
+    if not changed.startswith("tests"):  # a new file counts before it is added
+        git("add", "."), git("commit", "-m", "Change")
     jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
     output = machine.checkout.with_name("output")
     env = {"PATH": os.environ["PATH"], "GITHUB_OUTPUT": str(output), "BASE": "" if event == "weekly" else "base"}
