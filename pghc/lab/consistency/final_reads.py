@@ -72,7 +72,9 @@ def lost_writes(
 
 def differ_for_good(operations: Sequence[Operation], finals: Sequence[Operation], kind: Kind) -> list[Operation]:
     """Two final reads with different values, although no write was left for the later one. Empty if there are none."""
-    last_write = max((span(each)[1] for each in operations if each.op != "read"), default=-math.inf)
+    last_end = max(span(each)[1] for each in finals)
+    ends = (span(each)[1] for each in operations if each.op != "read" and each.invoked <= last_end)
+    last_write = max(ends, default=-math.inf)
     by_state = {
         frozenset(each.values) if kind == "set" else each.values: each for each in finals if last_write < each.invoked
     }

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pghc.lab.isolation import patterns
 from pghc.lab.isolation.evidence import IN_TIME, MOST_SHOWN, Dependency, Evidence
 from pghc.lab.isolation.facts import Facts
-from pghc.lab.isolation.final_reads import differ_for_good
+from pghc.lab.isolation.final_reads import differ_for_good, missed_by_finals
 from pghc.lab.isolation.levels import COMMITTED, SERIAL, SESSION, SNAPSHOT, STRICT, Level
 
 
@@ -200,7 +200,7 @@ def _is_lost_update(case: Case) -> bool:
 @_defines("lost write", "", "a final read lacks a write that was acknowledged before it began", COMMITTED, SNAPSHOT)
 def _is_lost_write(case: Case) -> bool:
     if case.cycle:
-        return case.has_shape("rw", "final")
+        return case.has_shape("rw", "final") and bool(missed_by_finals(case.facts, case.evidence))
     return len(case.shown) == 2 and case.shown[0] in case.losers and case.shown[1] in case.facts.finals
 
 

@@ -31,7 +31,10 @@ def differ_for_good(facts: Facts, finals: Sequence[int]) -> Evidence | None:
     if len(finals) < 2:
         return None
     last_change: dict[Hashable, float] = {}  # when it was acknowledged, or else when it began
+    last_end = max(facts.ends[n] for n in finals)
     for n, transaction in enumerate(facts.transactions):
+        if transaction.invoked > last_end:
+            break
         for op, key, _ in transaction.steps:
             if op != "read" and transaction.outcome != "failed":
                 time = transaction.invoked if transaction.answered is None else facts.ends[n]

@@ -321,6 +321,8 @@ def test_a_final_read_counts_the_acknowledged_writes_that_it_lacks(text, lost, s
         ("A w x 1 ? | B r x 1 | B w x 2 | C r x 1 .", COMMITTED, "lost write", "Data is lost"),
         ("A w x 1, w y 1; B r y 1, w x 2, w y 2 | C r x 1, r y 2 .", "none", "G-single", "Data is lost"),
         ("A a log 1 | B a log 2 | C r log 2 1 .", SESSION, "reordering", "The history is serializable in"),
+        ("A w x 1; B w x 2 | C r x 1 .; D r x 2 . | A w x 3", "none", "divergence", "The copies differ"),
+        ("A w x 1; B w x 2 | C r x 1 .; D r x 2 .; A w x 3", "none", "G-single-realtime", "The history breaks"),
         ("A w x 1 | B r x 1 . | A w x 2 | B r x 2 .", STRICT, "", "The history is strictly"),
         ("A w x 1 | B r x 0 | C r x 1 .", SESSION, "stale read", "The history is serializable in"),
     ],

@@ -54,6 +54,7 @@ def test_the_steps_confirm_each_sentence_and_edge_and_a_search_of_all_orders_eac
     for seed, verdict in seeded(number):
         if verdict.why_no_more:
             met[confirmed(seed, verdict)] += 1
+        assert verdict.lost or verdict.anomaly != "lost write", seed
         for level in LEVELS:
             is_excluded = "differ" in str(verdict) or (verdict.lost and level != COMMITTED)
             truth = keeps(verdict.transactions, verdict.initial, level) and not is_excluded
