@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Literal
 
-#: What has "failed" has certainly written nothing. What is "unknown" got no answer, and may take effect at any time.
+#: A "failed" call has certainly written nothing. An "unknown" one got no answer, and may take effect at any time.
 Outcome = Literal["committed", "failed", "unknown"]
 OUTCOMES: tuple[Outcome, ...] = ("committed", "failed", "unknown")
 #: The end of a sentence about a call.

@@ -227,7 +227,7 @@ def _is_write_skew(case: Case) -> bool:
 @_defines(
     "read-only anomaly",
     "G2-item",
-    "a transaction that only reads has seen one writer, but missed another that must come before that one",
+    "a transaction that only reads has seen one writer, but missed another that must come before it",
     SERIAL,
 )
 def _is_read_only_anomaly(case: Case) -> bool:
@@ -255,7 +255,7 @@ def _is_stale_read(case: Case) -> bool:
 @_defines(
     "causal reverse",
     "",
-    "a transaction has seen one writer, but missed another that had ended before that one began",
+    "a transaction has seen the second of two writers but not the first, which had ended before the second began",
     SESSION,
     STRICT,
 )

@@ -1,4 +1,4 @@
-"""What final reads prove: that committed writes are lost, and not merely late, or that the copies differ for good."""
+"""Judges final reads, which can prove that writes are lost and not merely late, or that copies have diverged."""
 
 import math
 from collections import Counter, defaultdict

@@ -37,7 +37,7 @@ def _difficulty(proof: Evidence) -> tuple[int, int, int]:
 
 
 def _opposite(derived: Dependency) -> Dependency:
-    """What follows if the two writers of this ww edge come in the other order. It contradicts the edge's grounds."""
+    """The edge that follows if the two writers of this ww edge come in the other order. It contradicts the grounds."""
     assert derived.given
     witness, given = derived.given[1], (derived.later, derived.earlier)
     return Dependency(witness, derived.earlier, "ww" if witness == derived.later else "rw", derived.key, given)
