@@ -28,8 +28,8 @@ def lost_update(facts: Facts) -> Evidence | None:
         return of_transactions(replacers[pair][: times[pair] + 1], key)
     one, other, *_ = replacers[pair]
     for in_order in (_in_order_of_reads, _in_order_of_time):
-        if found := in_order(facts, one, other, key) or in_order(facts, other, one, key):
-            return found
+        if evidence := in_order(facts, one, other, key) or in_order(facts, other, one, key):
+            return evidence
     return of_cycle([Dependency(one, other, "rw", key), Dependency(other, one, "rw", key)])
 
 
