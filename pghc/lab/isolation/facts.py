@@ -137,6 +137,11 @@ class Facts:
         first = [INITIAL] if self.initial.get(pair[0]) == pair[1] else []
         return first + [n for n in self.writers.get(pair, ())[:3] if n != reader]
 
+    def only_writer(self, pair: Pair, reader: int) -> int | None:
+        """The one transaction that can have written this value for the reader. None if it may have another source."""
+        sources = self.sources(pair, reader)
+        return sources[0] if len(sources) == 1 and sources != [INITIAL] else None
+
     def _effect(self, n: int) -> Effect:
         """The values that the transaction has found, and the last one that it has given each key."""
         reads = self._reads[n] = {}
@@ -300,9 +305,8 @@ class Facts:
                     found[key][n] = []
         for n in readers:
             for pair in self.told_reads[n]:
-                match self.sources(pair, n) if pair[0] in keys and pair[0] not in self.lists else []:
-                    case [source] if source != INITIAL:
-                        found[pair[0]][source].append(n)
+                if pair[0] in keys and pair[0] not in self.lists and (source := self.only_writer(pair, n)) is not None:
+                    found[pair[0]][source].append(n)
         return {key: writers for key, writers in found.items() if len(writers) > 1}
 
 

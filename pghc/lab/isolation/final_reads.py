@@ -9,7 +9,7 @@ from pghc.errors import BadInput
 from pghc.lab.consistency.final_reads import MOST_EXAMPLES, Loss
 from pghc.lab.consistency.search import Pair
 from pghc.lab.isolation.evidence import Dependency, Evidence, of_transactions
-from pghc.lab.isolation.facts import INITIAL, Facts
+from pghc.lab.isolation.facts import Facts
 from pghc.lab.isolation.transactions import Step, Transaction, shown, shown_key
 
 #: The number of a transaction, and one of its steps.
@@ -45,14 +45,9 @@ def differ_for_good(facts: Facts, finals: Sequence[int]) -> Evidence | None:
             if last_change.get(key, math.inf) < facts.transactions[n].invoked:
                 other, others_value = first.setdefault(key, (n, value))
                 if other != n and others_value != value:
-                    numbers = [*_only_writer(facts, key, others_value), other, *_only_writer(facts, key, value), n]
-                    return of_transactions(numbers, key)
+                    one, two = facts.only_writer((key, others_value), other), facts.only_writer((key, value), n)
+                    return of_transactions([each for each in (one, other, two, n) if each is not None], key)
     return None
-
-
-def _only_writer(facts: Facts, key: Hashable, value: Hashable) -> list[int]:
-    sources = facts.sources((key, value), reader=len(facts.transactions))
-    return sources if len(sources) == 1 and sources != [INITIAL] else []
 
 
 def missed_by_finals(facts: Facts, evidence: Evidence | None) -> list[Dependency]:
@@ -140,8 +135,9 @@ def _not_built_on(facts: Facts, final: Pair, writes: Sequence[Write]) -> list[Wr
         return []  # a dirty read shows nothing about committed values
     root_ended = max((facts.ends[n] for n in facts.writers.get((key, value), ())), default=-math.inf)
     heirs = _heirs(facts, (key, value)) if len(sources) == 1 else set()
-    if len(sources) == 1 and sources != [INITIAL]:  # its writer may have got no answer, but a reader of it has
-        seen = max(facts.first_seen.get((key, value), math.inf), facts.transactions[sources[0]].invoked)
+    writer = facts.only_writer((key, value), reader=len(facts.transactions))
+    if writer is not None:  # it may have got no answer, but a reader of its value has
+        seen = max(facts.first_seen.get((key, value), math.inf), facts.transactions[writer].invoked)
         root_ended = min(root_ended, seen)
     newer = [(n, step) for n, step in writes if n in heirs or facts.transactions[n].invoked > root_ended]
     surviving = {step.value: n for n, step in newer if step.value in on_the_way}

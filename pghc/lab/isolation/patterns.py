@@ -8,7 +8,7 @@ from itertools import accumulate
 
 from pghc.lab.consistency.search import Pair
 from pghc.lab.isolation.evidence import Dependency, Evidence, of_cycle, of_transactions
-from pghc.lab.isolation.facts import INITIAL, Facts
+from pghc.lab.isolation.facts import Facts
 
 
 def lost_update(facts: Facts) -> Evidence | None:
@@ -42,7 +42,7 @@ def _in_order_of_reads(facts: Facts, first: int, second: int, key: Hashable) -> 
         return _overwritten(Dependency(first, second, "ww", key, (first, second)))._replace(keys=(key, direct.key))
     last = key, facts.effects[second].writes[key]
     for n in facts.finals:
-        has_seen_second = last in facts.told_reads[n] and facts.sources(last, n) == [second]
+        has_seen_second = last in facts.told_reads[n] and facts.only_writer(last, n) == second
         if has_seen_second and facts.ends[first] < facts.transactions[n].invoked:
             return _overwritten(Dependency(first, second, "ww", key, (first, n)), Dependency(first, n, "final"))
     return None
@@ -64,8 +64,7 @@ def non_repeatable_read(facts: Facts) -> Evidence | None:
     for n in sorted(facts.sure):
         if pairs := facts.twice_read(n):
             key = pairs[0][0]
-            possible = (facts.sources(pair, n) for pair in pairs)
-            writers = [sources[0] for sources in possible if len(sources) == 1 and sources != [INITIAL]]
+            writers = [writer for pair in pairs if (writer := facts.only_writer(pair, n)) is not None]
             for writer in writers:
                 missed = Dependency(n, writer, "rw", key)
                 if facts.dependencies.get((n, writer)) == missed:

@@ -108,7 +108,7 @@ def test_garbage_collection_is_as_before_after_a_verdict_and_after_a_refusal():
 
 
 def lagging(chance):
-    """Thirty clients, whose snapshots are up to ten commits old, and who mostly write."""
+    """Thirty clients mostly write, and read from snapshots that are up to ten commits old."""
     free, calls = [0] * 30, []
     for _ in range(600):
         client = free.index(min(free))
