@@ -11,7 +11,18 @@ from pghc.lab.notebook.pickling import pickled
 def fibonacci(n):
     return n if n < 2 else fibonacci(n - 1) + fibonacci(n - 2)
 
-MISSING = sentinel("MISSING")
+MISSING = sentinel("MISSING", repr="<missing>")
+
+def is_missing(value=MISSING):
+    return value is MISSING
+
+class Singleton:
+    def __reduce__(self):
+        return "ONLY"
+
+    __repr__ = __reduce__
+
+ONLY = Singleton()
 sys.stdout.buffer.write(pickled({}))
 """
 RECEIVER = "import pickle, sys; f = pickle.load(sys.stdin.buffer); print(f(80), f.cache_info().maxsize)"
@@ -25,5 +36,12 @@ def test_a_cached_function_arrives_with_a_cache_of_its_own():
     assert python(RECEIVER, python(SENDER.format("fibonacci")).stdout).stdout == b"23416728348467685 99\n"
 
 
+def test_a_sentinel_is_one_object_wherever_the_copied_code_uses_it():
+    receiver = "import pickle, sys; f, it = pickle.load(sys.stdin.buffer); print(f(), f(it), f(None), it)"
+    assert (
+        python(receiver, python(SENDER.format("(is_missing, MISSING)")).stdout).stdout == b"True True False <missing>\n"
+    )
+
+
 def test_another_object_that_pickle_would_send_only_by_its_name_is_refused():
-    assert b"MISSING exists only in this process" in python(SENDER.format("MISSING")).stderr
+    assert b"ONLY exists only in this process" in python(SENDER.format("ONLY")).stderr
