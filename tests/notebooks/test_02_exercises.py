@@ -37,6 +37,12 @@ def test_a_red_result_has_the_table_the_expected_entry_and_the_answers_statement
     assert "execute('select zk_id, hash from chain where node_id = %s', ['eu-west']) → no row" in said
 
 
+def test_a_red_result_shows_a_template_string_as_sql(exercise):
+    answer = """def append(connection, node_id): connection.execute(t"insert into chain values (1, {node_id}, 'x')")"""
+    said = exercise.answer("append", answer)
+    assert "insert into chain values (1, 'us-east', 'x')" in said
+
+
 @pytest.mark.parametrize(
     ("name", "part", "instead", "because"),
     [

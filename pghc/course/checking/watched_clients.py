@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import partial, wraps
 from inspect import signature
+from string.templatelib import Template
 from typing import Any, Protocol, Self, cast
 from uuid import uuid4
 
@@ -454,7 +455,7 @@ class _WatchedCursor(psycopg.Cursor[Any]):
         self._pass_on(super().executemany, query, params_seq, options)
 
     def _pass_on[T](self, method: Callable[..., T], query: Any, params: Any, options: dict[str, Any]) -> T:
-        text = query.as_string(self) if isinstance(query, sql.Composable) else query
+        text = sql.as_string(query, self) if isinstance(query, sql.Composable | Template) else query
         if isinstance(text, str):
             text = " ".join(text.split())
         call = as_written(method.__name__, text) if params is None else as_written(method.__name__, text, params)
