@@ -60,7 +60,7 @@ def recover(plan: Plan, dumps: Path, say: Callable[[str], None], timeout: float 
     except PghcError as error:
         raise type(error)(f"{error.what}. {outcome}", f"{error.remedy} Then run this again.") from error
     except (core.OrderError, OSError, psycopg.Error) as error:
-        what = first_line(error).replace(f" {UNCHANGED}.", "").rstrip(".")
+        what = first_line(error).rstrip(".")
         raise ClusterError(f"{what}. {outcome}", "Remove the cause. Then run this again.") from error
 
 

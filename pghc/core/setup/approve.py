@@ -19,7 +19,7 @@ from .catalog import CHAIN, PrimaryCatalog
 from .check import check_arguments, check_setup, read_catalog
 from .contents import compare_rows
 from .records import KEEP_TRIGGER, Refusal, keeps_entries, new_records, uncovered_tables
-from .report import UNCHANGED, Problem, Report, ReportAfterApproval, first_line, listed
+from .report import NOT_APPROVED, Problem, Report, ReportAfterApproval, first_line, listed
 from .streams import report_lost_entries, report_missing_entries
 
 #: An entry may wait in its trigger for another one, which would queue behind our lock. So each try is short.
@@ -69,7 +69,9 @@ def record_setup(
     catalogs = read_catalogs(primaries, local, timeout)
     stated, unknown = catalogs[0].find_named(equal)
     if unknown:
-        raise SetupError(f"{catalogs[0].node} has no {min(unknown)!r}, which `equal` names. {UNCHANGED}. Correct it.")
+        raise SetupError(
+            f"{catalogs[0].node} has no {min(unknown)!r}, which `equal` names. {NOT_APPROVED}. Correct it."
+        )
     try:
         _refuse(report_lost_entries(catalogs))
         records = new_records(catalogs, tools)
@@ -85,7 +87,7 @@ def record_setup(
                 stack.enter_context(cut_off(db, timeout + 1))
             if (verdict := verify(*primaries.values(), last=1)).valid is False:
                 raise SetupError(
-                    f"The chain is invalid: {verdict.reason}. {UNCHANGED}. Make the primaries equal first."
+                    f"The chain is invalid: {verdict.reason}. {NOT_APPROVED}. Make the primaries equal first."
                 )
             for primary in catalogs:
                 _keep_entries(primary)
@@ -107,19 +109,21 @@ def committing_on_all(primaries: Mapping[str, Connection]) -> Iterator[None]:
     with ExitStack() as stack:
         for node_id, db in primaries.items():
             if db.info.transaction_status != TransactionStatus.IDLE:
-                raise SetupError(f"The connection to {node_id} is in a transaction. {UNCHANGED}. Give an idle one.")
+                raise SetupError(
+                    f"The connection to {node_id} is in a transaction. Nothing was committed. Give an idle one."
+                )
             stack.enter_context(db.transaction())
             query(db, FLUSH_AT_COMMIT)
             owns = "select pg_has_role(relowner, 'usage') from pg_class where oid = 'public.chain'::regclass"
             if query(db, owns).fetchone() != (True,):
                 what = f"{node_id}: this role does not own the table chain"
-                raise SetupError(f"{what}. {UNCHANGED}. Connect as its owner, or as a superuser.")
+                raise SetupError(f"{what}. Nothing was committed. Connect as its owner, or as a superuser.")
         yield
 
 
 def _refuse(problems: Iterator[Problem]) -> None:
     for problem in problems:
-        raise SetupError(f"{problem.node}: {problem.what} {UNCHANGED}.")
+        raise SetupError(f"{problem.node}: {problem.what} {NOT_APPROVED}.")
 
 
 def read_catalogs(primaries: Mapping[str, Connection], local: Collection[str], timeout: float) -> list[PrimaryCatalog]:
@@ -128,7 +132,7 @@ def read_catalogs(primaries: Mapping[str, Connection], local: Collection[str], t
         found = read_catalog(node_id, db, local, timeout, catalogs)
         if isinstance(found, Problem):
             kind = NotCommitted if found.kind == "unchecked" else SetupError
-            raise kind(f"{node_id}: {found.what} {UNCHANGED}.")
+            raise kind(f"{node_id}: {found.what} {NOT_APPROVED}.")
         if CHAIN not in found.tables or not found.tables[CHAIN].readable:
             raise Refusal(
                 found, "it has no table chain that this role can read", "Call install(), and connect as its owner"

@@ -176,9 +176,9 @@ def change_schema(
             problems += record_setup(
                 primaries, local, equal, timeout=CATCH_UP_SECONDS, rows_timeout=timeout, same_streams=was_approved
             )
-        except (OrderError, psycopg.Error) as error:  # an error would say that nothing has changed
-            why = first_line(error).replace(f" {UNCHANGED}.", "")
-            problems.append(Obstacle(nodes[0].name, "approval", f"The change is committed, but not approved. {why}"))
+        except (OrderError, psycopg.Error) as error:  # raising it would suggest that the migration has failed
+            what = f"The change is committed, but not approved. {first_line(error)}"
+            problems.append(Obstacle(nodes[0].name, "approval", what))
     report = check_setup(primaries, local=local)
     return ReportAfterChange(report.nodes, (*problems, *report.problems))
 

@@ -7,7 +7,7 @@ from ..errors import SetupError
 from ..support.record import NO_RECORD, PUBLICATION, SLOT, SUBSCRIPTIONS, USABLE, Record, Tools, why_not_approved
 from .catalog import CHAIN, PrimaryCatalog
 from .differences import accepted_rows
-from .report import UNCHANGED, Problem, listed
+from .report import NOT_APPROVED, Problem, listed
 from .rows import RelationKind, Subscription
 from .sequences import SequenceCopy, own_values
 
@@ -23,7 +23,7 @@ class Refusal(SetupError):
     """The set-up cannot be approved. ``problem`` says the same for a report."""
 
     def __init__(self, primary: PrimaryCatalog, what: str, remedy: str = _REPAIR) -> None:
-        super().__init__(f"{primary.node}: {what}. {UNCHANGED}. {remedy}.")
+        super().__init__(f"{primary.node}: {what}. {NOT_APPROVED}. {remedy}.")
         self.problem = primary.obstacle("approval", f"The set-up cannot be approved: {what}. {remedy}.")
 
 

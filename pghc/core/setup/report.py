@@ -8,6 +8,8 @@ from typing import NamedTuple
 from ..support.redaction import redacted
 
 UNCHANGED = "Nothing was changed"
+#: An approval may be the last step of a migration or a recovery, which has changed much.
+NOT_APPROVED = "No approval was written"
 
 
 class Problem(NamedTuple):
