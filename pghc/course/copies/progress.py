@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import quote
 
 from pghc.course.copies import kept_versions, student_copy
-from pghc.course.copies.lesson_files import originals
+from pghc.course.copies.lesson_files import NO_ANSWER, originals
 from pghc.course.copies.notebook_files import BeyondLimit, read_json
 from pghc.errors import BadInput
 
@@ -27,6 +27,8 @@ IN_A_BEGUN_LESSON = (
 )
 #: The titles of the lessons that need Docker begin with this number.
 ON_KUBERNETES = "05"
+#: The title of the project begins with this word.
+PROJECT = "Project"
 #: The start page names this many kept versions.
 NEWEST_KEPT = 5
 
@@ -154,12 +156,12 @@ WAS_GREEN = "pghc_was_green"
 
 @dataclass(frozen=True)
 class _SavedNotebook:
-    """One file. ``colours``: of each check by its id. ``has_run``: whether any of its cells has run."""
+    """One file. ``colours``: of each check by its id. ``has_work``: a cell has run, or an answer is written."""
 
     path: Path
     title: str
     colours: Mapping[str, str | None]
-    has_run: bool
+    has_work: bool
     saved_at: float
 
 
@@ -174,7 +176,7 @@ class _LessonProgress:
 
     @property
     def is_begun(self) -> bool:
-        return self.file is not None and self.file.has_run
+        return self.file is not None and self.file.has_work
 
     @property
     def is_solved(self) -> bool:
@@ -195,7 +197,9 @@ class _CourseProgress:
         lessons = list(self.lessons)
         begun = [(each.file.saved_at, place) for place, each in enumerate(lessons) if each.file and each.is_begun]
         _, last = max(begun, default=(0, 0))
-        return [each for each in lessons[last:] + lessons[:last] if each.file and not each.is_solved]
+        unsolved = [each for each in lessons[last:] + lessons[:last] if each.file and not each.is_solved]
+        # The project builds on several lessons, so it comes last until it is begun
+        return sorted(unsolved, key=lambda each: each.title.startswith(PROJECT) and not each.is_begun)
 
 
 def _read_progress(directory: Path, originals: Path) -> _CourseProgress:
@@ -260,8 +264,13 @@ def _read(path: Path) -> _SavedNotebook:
             colours[marks["grade_id"]] = colour_of(cell)
     heading = "".join(cells[0]["source"]).partition("\n")[0] if cells else ""
     title = heading.removeprefix("# ").partition(":")[0]
-    has_run = any(cell.get("execution_count") for cell in cells)
-    return _SavedNotebook(path, title, colours, has_run, path.stat().st_mtime)
+    has_work = any(cell.get("execution_count") or _is_written_answer(cell) for cell in cells)
+    return _SavedNotebook(path, title, colours, has_work, path.stat().st_mtime)
+
+
+def _is_written_answer(cell: Mapping[str, Any]) -> bool:
+    is_answer = cell["cell_type"] == "markdown" and cell.get("metadata", {}).get("nbgrader", {}).get("solution")
+    return bool(is_answer) and "".join(cell["source"]).strip() not in ("", NO_ANSWER)
 
 
 def _progress_in(original: _SavedNotebook, saved: Sequence[_SavedNotebook]) -> _LessonProgress:
@@ -271,5 +280,5 @@ def _progress_in(original: _SavedNotebook, saved: Sequence[_SavedNotebook]) -> _
         return sum(1 for check in original.colours if file.colours.get(check) == "green")
 
     files = [file for file in saved if file.colours.keys() & original.colours.keys()]
-    best = max(files, key=lambda file: (green_in(file), file.has_run, file.saved_at), default=None)
+    best = max(files, key=lambda file: (green_in(file), file.has_work, file.saved_at), default=None)
     return _LessonProgress(original.title, len(original.colours), green_in(best) if best else 0, best)

@@ -10,7 +10,7 @@ from pghc.cli.lessons import lessons as lessons_command
 from pghc.course.checking.checker import Result
 from pghc.course.copies import student_copy
 from pghc.course.copies.kept_versions import keep
-from pghc.course.copies.lesson_files import originals
+from pghc.course.copies.lesson_files import NO_ANSWER, originals
 from pghc.course.copies.progress import WAS_GREEN, progress_lines
 from pghc.course.jupyter.reopening import LessonFiles
 from pghc.lab.notebook.progress_line import VANISHES
@@ -73,6 +73,19 @@ def test_after_a_solved_lesson_comes_the_next_even_if_an_earlier_one_is_open(cop
     work(copy, "01", GREY)
     work(copy, "02", GREEN, GREEN, at=1)
     assert "Continue with [03 · Consensus]" in opened(copy)
+
+
+def test_the_project_is_suggested_before_an_open_lesson_only_once_it_is_begun(copy):
+    work(copy, "20", GREEN)
+    assert "**Continue with [01" in opened(copy)
+    work(copy, "project", at=1)
+    assert "**Continue with [Project" in opened(copy)
+
+
+def test_a_written_answer_begins_a_lesson_in_which_no_cell_has_run(copy):
+    [path] = copy.glob("*/02-*.ipynb")
+    path.write_text(path.read_text().replace(NO_ANSWER, "It forks.", 1))
+    assert "**Continue with [02" in opened(copy)
 
 
 def test_after_the_last_lesson_comes_an_earlier_one_that_is_open(copy):
