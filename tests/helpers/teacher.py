@@ -1,8 +1,6 @@
 """A teacher with the example lesson and the real nbgrader. A plain process stands in for each container."""
 
-import json
 import os
-import secrets
 import signal
 import subprocess
 from contextlib import contextmanager
@@ -11,8 +9,8 @@ import httpx
 import nbformat
 
 from tests.helpers import ROOT
+from tests.helpers.plain_jupyter import plain_server
 from tests.helpers.submissions import with_answers
-from tests.helpers.waiting import until
 
 LESSON = "90-overlap"
 RIGHT = "def readers(servers, writers): return servers - writers + 1"
@@ -69,24 +67,17 @@ def formgrader(teacher):
 @contextmanager
 def formgrader_on_hub(teacher):
     """The same for a Jupyter server with the image's settings, which starts in the course and below a user's path."""
-    folder, token = teacher.course.parent / "jupyter", secrets.token_hex()
+    folder = teacher.course.parent / "jupyter"
     folder.mkdir()
     settings = (ROOT / "cluster/hub/jupyter_server_config.py").read_text()
     without_cluster = 'c.ServerApp.jpserver_extensions["pghc"] = False\n'
     (folder / "jupyter_server_config.py").write_text(settings + without_cluster)
-    command = [PYTHON, "-m", "jupyter_server", "--allow-root", "--ip=127.0.0.1", "--port=0"]
-    command += ["--ServerApp.base_url=/user/teacher/"]
-    variables = {"JUPYTER_CONFIG_DIR": str(folder), "JUPYTER_RUNTIME_DIR": str(folder), "JUPYTER_TOKEN": token}
-    with subprocess.Popen(command, cwd=teacher.course, env=teacher.environment | variables) as server:
-        try:
-            started = folder / f"jpserver-{server.pid}.json"
-            until("Jupyter starts", lambda: started.exists() and started.read_text().endswith("}"))
-            base, headers = json.loads(started.read_text())["url"], {"Authorization": f"token {token}"}
-            with httpx.Client(base_url=base, headers=headers, trust_env=False, timeout=300) as client:
-                yield client
-        finally:
-            server.terminate()
-            server.wait(120)
+    command = [PYTHON, "-m", "jupyter_server", "--ServerApp.base_url=/user/teacher/"]
+    with (
+        plain_server(command, teacher.course, folder, teacher.environment) as (url, token),
+        httpx.Client(base_url=url, headers={"Authorization": f"token {token}"}, trust_env=False, timeout=300) as client,
+    ):
+        yield client
 
 
 def submission_of(client, student):

@@ -1,4 +1,5 @@
 // What the lessons need of JupyterLab, where it has no setting. There is no build step.
+// tests/browser/test_faults_of_jupyterlab.py shows each fault that this works around, and fails once it is gone.
 
 (() => {
   const START_PAGE = /(^|\/)README(\.[^/]+)?\.md$/;
@@ -244,11 +245,11 @@
     }
   }
 
-  /** JupyterLab calls a file saved even if it was changed or renamed during the save. That work would be lost. */
+  /** JupyterLab calls a file saved even if it was renamed or overwritten during the save. That work would be lost. */
   function saveLateChanges(file) {
     const save = file.save.bind(file);
     let changes = 0;
-    for (const signal of [file.model.contentChanged, file.pathChanged]) signal.connect(() => changes++);
+    file.pathChanged.connect(() => changes++);
     file.save = async () => {
       const changesBefore = changes;
       const text = typedText(file);
