@@ -1,4 +1,4 @@
-"""Sphinx builds the pages that scripts/pages.py has gathered. It runs no notebook and fetches nothing."""
+"""Sphinx builds the pages that scripts/website/pages.py has gathered. It runs no notebook and fetches nothing."""
 
 import sys
 from pathlib import Path
@@ -7,8 +7,8 @@ from docutils import nodes
 from sphinx.addnodes import pending_xref
 from sphinx.application import Sphinx
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "scripts"))
-from lessons.glossary import first_mentions
+sys.path.insert(0, str(Path(__file__).parents[1] / "scripts/website"))
+from glossary import first_mentions
 
 project = "PGHC"
 html_title = "PGHC"

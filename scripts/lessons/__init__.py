@@ -1,1 +1,1 @@
-"""Derives a course, the site's glossary and mutants from the lessons."""
+"""Derives a course and mutants from the lessons."""

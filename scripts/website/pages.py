@@ -1,4 +1,4 @@
-"""Build the site below docs/_build/html: ``scripts/pages.py``. `make site` makes the environment for it.
+"""Build the site below docs/_build/html: ``scripts/website/pages.py``. `make site` makes the environment for it.
 
 Its pages are the manual and the lessons with their saved outputs. They keep their places in the repository, so that
 their links work in both. A linked source file gets a page, too, and so does every file of pghc/core. The solutions are
@@ -17,14 +17,14 @@ from uuid import uuid4
 
 import nbformat
 import reference
-from lessons.glossary import glossary, words
+from glossary import glossary, words
 from nbformat import NotebookNode
 from nbformat.v4 import new_code_cell, new_markdown_cell
 
 from pghc.course.copies.lesson_files import FOLD_TAG, fold
 from pghc.lab.live import recording
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 SITE = DOCS / "_build/html"
 #: It exists only during a build.

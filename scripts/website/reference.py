@@ -1,11 +1,11 @@
-"""Fill each row of the Python reference with the first sentence of its docstring: ``scripts/reference.py``."""
+"""Fill each row of the Python reference with the first sentence of its docstring: ``scripts/website/reference.py``."""
 
 import inspect
 import re
 from pathlib import Path
 from pkgutil import resolve_name
 
-PAGE = Path(__file__).resolve().parents[1] / "docs/lab/python.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/lab/python.md"
 HEAD = "| name | summary |\n|---|---|\n"
 TABLE = re.compile(re.escape(HEAD) + r"(?:\|.*\n)+")
 _ROW = re.compile(r"^\| `([\w.]+)` \|.*", re.MULTILINE)

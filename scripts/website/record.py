@@ -1,4 +1,4 @@
-"""Record the site's runs on real servers: ``scripts/record.py [NAME...]`` writes docs/recordings/NAME.jsonl.gz."""
+"""Record the site's runs on real servers: ``record.py [NAME...]`` writes docs/recordings/NAME.jsonl.gz."""
 
 import gzip
 import json
@@ -16,7 +16,7 @@ from pghc.lab.live.events import field
 from pghc.lab.live.show import Show
 from pghc.lab.runs.chains import begin_chain
 
-KEPT = Path(__file__).resolve().parents[1] / "docs/recordings"
+KEPT = Path(__file__).resolve().parents[2] / "docs/recordings"
 LIMIT = 1_200_000  # bytes of all together
 PATIENCE_SECONDS = 240
 
