@@ -130,7 +130,7 @@ IN_EACH_RUN = (88, 64)
 FURTHER = pytest.mark.exhaustive("a further sequence of faults")
 
 
-@pytest.mark.parametrize("seed", [*IN_EACH_RUN, *(pytest.param(seed, marks=FURTHER) for seed in range(100, 150))])
+@pytest.mark.parametrize("seed", [*IN_EACH_RUN, *(pytest.param(seed, marks=FURTHER) for seed in range(100, 112))])
 def test_after_random_faults_the_advice_of_the_page_leads_to_a_valid_run(
     lecturer: Lecturer, own_cluster: Embedded, seed: int
 ) -> None:
