@@ -343,7 +343,7 @@ class _Searches:
     def _is_accepted_as_untested(self, name: str) -> bool:
         operations = self._exploration.operations
         entries = [entry_of(entry, "", operations) for entry in self._given.settings.accept]
-        return any(not entry.operations and entry.covers(WarningKind.UNTESTED, name, ()) for entry in entries)
+        return any(entry.covers_warning(WarningKind.UNTESTED, name) for entry in entries)
 
     def on_first_rows(self, regions: ReplicatedRegions) -> None:
         """Search all groups from the initial rows, under the replication of these regions."""

@@ -208,7 +208,7 @@ class Summary:
     def entry_for(self, warning: Caveat) -> AcceptLine | None:
         """The entry of ``[accept]`` that accepts the warning, if any."""
         for entry in self.entries:
-            if entry.name == warning.name or (not entry.operations and entry.covers(warning.kind, warning.subject, ())):
+            if entry.name == warning.name or entry.covers_warning(warning.kind, warning.subject):
                 return entry
         return None
 

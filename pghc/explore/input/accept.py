@@ -39,6 +39,10 @@ class AcceptLine(NamedTuple):
             return False
         return not self.operations or all(_is_among(operation, self.operations) for operation in operations)
 
+    def covers_warning(self, kind: NameKind, subject: str | Column) -> bool:
+        """A warning is about the whole run, so an entry for some operations does not accept it."""
+        return not self.operations and self.covers(kind, subject, ())
+
 
 def entry_of(name: str, reason: str, operations: Collection[str]) -> AcceptLine:
     """Parse one entry of ``[accept]``.
