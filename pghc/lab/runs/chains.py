@@ -24,6 +24,7 @@ from pghc.cluster.app_database import drift, usage
 from pghc.cluster.app_database.mesh import disagree, reset, subscriber
 from pghc.cluster.failover import drift_repair
 from pghc.core.chain import Row
+from pghc.core.support.statements import FLUSHED_END
 from pghc.errors import ClusterError, Indefinite, PghcError, Unavailable
 from pghc.host.concurrency import in_parallel
 from pghc.topology import View
@@ -233,7 +234,7 @@ class _WatchedPrimary:
         self.name = view.region
         self.reader = Primary(view, timeout=timeout)
         self.state: State | None = None
-        self.end: str | None = None
+        self.end: int | None = None
 
     def look(self) -> State | None:
         """Read, store and return the primary's state, which is None if the read fails."""
@@ -254,13 +255,13 @@ class _WatchedPrimary:
         if self.state is None:  # another query would only time out, too
             return
         with suppress(PghcError):
-            self.end = self.reader.rows("select pg_current_wal_lsn()::text", what="read the log's end")[0][0]
+            self.end = self.reader.rows(f"select {FLUSHED_END}", what="read the log's end")[0][0]
 
     def unconfirmed(self) -> list[str]:
         """The regions that have not confirmed this one's rows up to the marked end."""
         query = "select slot_name from pg_replication_slots where slot_type = 'logical' \
                  and database = current_database() \
-                 and (confirmed_flush_lsn is null or confirmed_flush_lsn < %s::pg_lsn)"
+                 and (confirmed_flush_lsn is null or confirmed_flush_lsn - '0/0' < %s)"
         if self.end is None:
             self.mark_end()
         return [subscriber(row[0]) for row in self.reader.rows(query, self.end, what="watch replication")]
