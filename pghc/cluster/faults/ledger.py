@@ -27,6 +27,7 @@ from pghc.cluster.links import LinkStatus
 from pghc.errors import ClusterError
 from pghc.host import directories
 from pghc.host.ownership import flock_within
+from pghc.host.whole_files import write_whole
 
 #: The kind of a block's owner. A notebook is told if its fault is healed early. A command's fault stays if its process
 #: is killed.
@@ -125,9 +126,7 @@ class Ledger:
     def add(self, fault: OpenFault) -> None:
         fault.began = time.time()
         try:
-            draft = self._made_folder() / f"{fault.name}.new"
-            draft.write_text(json.dumps(asdict(fault)), encoding="utf-8")
-            draft.rename(draft.with_suffix(".json"))
+            write_whole(self._made_folder() / f"{fault.name}.json", json.dumps(asdict(fault)).encode())
         except OSError:
             self._unwritten[fault.name] = fault
         self.note(JournalEntry(fault.pid, str(fault), fault.servers))

@@ -5,7 +5,7 @@ from itertools import count
 from pathlib import Path, PurePath
 from typing import Literal
 
-from pghc.course.copies.notebook_files import write_whole
+from pghc.host.whole_files import write_whole
 
 #: Beside the start page.
 FOLDER = "kept"

@@ -1,7 +1,6 @@
 """Reads a saved notebook within limits on its size and its depth, and replaces a file as a whole."""
 
 import json
-import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -71,17 +70,3 @@ def _integer(digits: str) -> int:
     if len(digits.lstrip("-")) > MOST_DIGITS:
         raise OverflowError
     return int(digits)
-
-
-def write_whole(path: Path, content: bytes, mode: int = 0o644) -> None:
-    """Replace the file, so that an interruption leaves either its old or its new content."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.NamedTemporaryFile(dir=path.parent, prefix=".new-", delete=False) as aside:
-        try:
-            aside.write(content)
-            aside.flush()
-            Path(aside.name).chmod(mode)
-            Path(aside.name).replace(path)
-        except BaseException:
-            Path(aside.name).unlink(missing_ok=True)
-            raise

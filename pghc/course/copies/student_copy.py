@@ -21,9 +21,10 @@ from urllib.parse import quote
 from msgspec import DecodeError, json
 
 from pghc.course.copies.lesson_files import fold, lesson_number, originals, with_answer_cells
-from pghc.course.copies.notebook_files import is_too_large, write_whole
+from pghc.course.copies.notebook_files import is_too_large
 from pghc.errors import BadInput
 from pghc.host.version import own_version
+from pghc.host.whole_files import write_whole
 
 #: The copy's default directory.
 COPY = "~/pghc-lessons"

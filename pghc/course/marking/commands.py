@@ -22,7 +22,6 @@ from glob import escape
 from pathlib import Path
 
 from pghc.course.copies.lesson_files import is_unanswered
-from pghc.course.copies.notebook_files import write_whole
 from pghc.course.copies.progress import colour_of
 from pghc.course.marking.assignments import read_notebook
 from pghc.course.marking.cell_metadata import graded_cells, other_documents, restore_metadata
@@ -46,6 +45,7 @@ from pghc.course.marking.teachers_edits import keeping_edits
 from pghc.course.marking.verdicts import errors_in, is_check
 from pghc.errors import BadInput, PghcError
 from pghc.host import processes
+from pghc.host.whole_files import write_whole
 
 #: nbgrader's feedback lists each graded cell by its kind alone, and its template has no block for that list.
 _UNNAMED_LINK = re.compile(r'<a href="#([\w-]+)">(?:Test cell|Written response)</a>')

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from traitlets.config import Config
 
-from pghc.course.copies.notebook_files import write_whole
 from pghc.errors import BadInput
+from pghc.host.whole_files import write_whole
 
 FILE = "nbgrader_config.py"
 CHECK_SECONDS = 300

@@ -13,8 +13,8 @@ from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
-from pghc.course.copies.notebook_files import write_whole
 from pghc.course.marking.course_folder import MARKED
+from pghc.host.whole_files import write_whole
 
 #: The course's id in nbgrader's configuration
 COURSE = "pghc"
