@@ -74,9 +74,9 @@ def start_cluster(backend: Backend, *, afresh: bool = False) -> None:
     new = backend.name == "embedded" and not before.running and not Path(before.directory).exists()
     try:
         with terminal.steps("starting the cluster") as progress:
-            notes = repair(backend, progress, afresh=afresh)
+            repair(backend, progress, afresh=afresh)
         news = getattr(backend, "news", ())  # about the chain of an older version's cluster
-        for line in (*notes, *news):
+        for line in (*loss_notes(backend), *news):
             terminal.note(line, style="")
     except BaseException:
         if interrupts.code and not before.running:
@@ -192,12 +192,13 @@ def put_status(now: Status, json: bool) -> int:
 
 
 def status_table(now: Status) -> Table:
-    """A table with each server's state, port and process id."""
+    """A table with each server's present role, state, port and process id."""
     regions = tuple(dict.fromkeys(node.region for node in now.nodes))
-    servers = terminal.table("server", "state", "port", "pid", "")
+    servers = terminal.table("server", "role", "state", "port", "pid", "")
     for node in now.nodes:
         servers.add_row(
             Text(node.name, terminal.colour(node.name, regions)),
+            node.role,
             Text(node.state, STATES[node.state]),
             str(node.port or ""),
             str(node.pid or ""),

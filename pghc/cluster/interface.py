@@ -86,14 +86,15 @@ class Backend(Protocol):
     """Starts, stops and finds one cluster."""
 
     name: str
+    can_start_afresh: bool
 
     @property
     def topology(self) -> Topology: ...
 
-    def up(self, progress: Progress = ...) -> None:
+    def up(self, progress: Progress = ..., *, afresh: bool = False) -> None:
         """Start the cluster, or start again what is missing of it and heal its links. Idempotent.
 
-        Raises `ClusterError`.
+        ``afresh``: first delete the data of all servers. Raises `ClusterError`, and `BadInput` if it cannot do that.
         """
 
     def down(self, *, purge: bool = False) -> None:
@@ -182,6 +183,11 @@ def breakable(backend: Backend) -> Breakable:
         what = f"the backend {backend.name} cannot inject faults or replace servers, so nothing was changed"
         raise BadInput(what, "These can: embedded, kind.")
     return backend
+
+
+def cannot_start_afresh(backend: Backend) -> BadInput:
+    what = f"a cluster of the backend {backend.name} cannot start afresh in one step, nothing was deleted"
+    return BadInput(what, "`pghc down --purge` deletes it, and `pghc up` creates a new one.")
 
 
 def loss_notes(backend: Backend) -> list[str]:

@@ -3,30 +3,20 @@
 from contextlib import suppress
 
 from pghc.cluster import lost_data
-from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.failover.promotion import TooFarBehind
-from pghc.cluster.interface import Backend, Breakable, loss_notes
-from pghc.errors import BadInput
+from pghc.cluster.interface import Backend, Breakable
 from pghc.host import Progress
 
 
-def repair(backend: Backend, progress: Progress, *, afresh: bool = False) -> list[str]:
+def repair(backend: Backend, progress: Progress, *, afresh: bool = False) -> None:
     """Start the cluster, end its faults and replace lost primaries. Raises `LostForGood`, and as `Backend.up` does.
 
-    Returns the `loss_notes`, also those of an earlier repair that was interrupted.
-    ``afresh``: first delete the data of all servers.
+    Tell the user the `loss_notes` afterwards. ``afresh``: first delete the data of all servers.
     """
-    if afresh:
-        if not isinstance(backend, Embedded):
-            what = f"a cluster of the backend {backend.name} cannot start afresh in one step, nothing was deleted"
-            raise BadInput(what, "`pghc down --purge` deletes it, and `pghc up` creates a new one.")
-        backend.up(progress, afresh=True)
-        return []
-    backend.up(progress)
+    backend.up(progress, afresh=afresh)
     if isinstance(backend, Breakable) and (regions := _without_primary(backend)):
         _replace_primaries(backend, regions, progress)
         backend.up(progress)  # it copies the replicas, and waits for replication
-    return loss_notes(backend)
 
 
 def _without_primary(backend: Breakable) -> list[str]:

@@ -18,7 +18,7 @@ from pghc.cluster.embedded.supervisor_client import SupervisorClient
 from pghc.cluster.failover import drift_repair
 from pghc.cluster.failover.copies import is_apart
 from pghc.cluster.faults.ownership import announce_healing
-from pghc.cluster.interface import Backend, Breakable, breakable
+from pghc.cluster.interface import Backend, Breakable, breakable, loss_notes
 from pghc.cluster.kubernetes import kind
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.repair import repair
@@ -60,8 +60,8 @@ def reset(backend: Backend, databases: list[Database]) -> None:
 def repair_and_report(backend: Backend, tell: Progress, doing: str, *, afresh: bool = False) -> None:
     """Do what `pghc up` does, with its steps in a line of progress, and print which writes may be missing."""
     with progress_line.with_clock(tell, doing) as progress:
-        notes = repair(backend, progress, afresh=afresh)
-    sys.stdout.writelines(f"{note}\n" for note in notes)
+        repair(backend, progress, afresh=afresh)
+    sys.stdout.writelines(f"{note}\n" for note in loss_notes(backend))
 
 
 def begin_empty_chain(backend: Backend) -> None:

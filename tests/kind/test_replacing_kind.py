@@ -169,7 +169,8 @@ def test_one_repair_replaces_a_lost_primary_and_a_lost_region_and_opens_a_cut_li
     lossy.lose(lossy.view(first).primary())
     lossy.lose(second)
     lossy.set_link(first, third, state="cut")
-    assert len(repair(lossy, print)) == 2, "a note for each replaced primary"
+    repair(lossy, print)
+    assert len(lossy.take_loss_notes()) == 2, "a note for each replaced primary"
     until("every server answers", partial(whole, lossy))
     for name in lossy.topology.names:
         with open_writer("causal", lossy.view(name)) as writer:

@@ -54,6 +54,7 @@ class Embedded(Replacing):
     """
 
     name = "embedded"
+    can_start_afresh = True
 
     def __init__(
         self,
@@ -241,7 +242,9 @@ class Embedded(Replacing):
             probed = pool.map(self._node_status, parts, known, (views[node.region] for node in parts), repeat(seconds))
             memory = processes.memory_of_trees(each["pid"] for each in known if each["pid"])
             statuses = [replace(status, memory=memory.get(status.pid or 0, 0)) for status in probed]
-        remedy = "`pghc up` replaces what is lost." if any(each["lack"] for each in known) else Status.remedy
+        remedy = Status.remedy
+        if any(each["lack"] for each in known):
+            remedy = "`pghc up` replaces what is lost: it runs each promotion and rebuild for you."
         if error := self._lost_for_good(known):
             remedy = f"No repair is possible: {error}"
         answering = {status.name for status in statuses if status.accessible}

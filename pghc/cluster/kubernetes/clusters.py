@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pghc.cluster import lost_data, topology_files
-from pghc.cluster.interface import NodeStatus, State, Status
+from pghc.cluster.interface import NodeStatus, State, Status, cannot_start_afresh
 from pghc.cluster.kubernetes import programs
 from pghc.cluster.kubernetes.access import SELECTOR
 from pghc.cluster.kubernetes.manifests.gateways import gateway_ports
@@ -50,6 +50,7 @@ class Clusters:
     """The backend for one Kubernetes cluster per region. It neither starts nor stops servers: Kubernetes does."""
 
     name = "kubernetes"
+    can_start_afresh = False
 
     def __init__(self) -> None:
         self._known: Known | None = None
@@ -62,8 +63,10 @@ class Clusters:
     def topology(self) -> Topology:
         return self._look().topology
 
-    def up(self, progress: Progress = quiet) -> None:
+    def up(self, progress: Progress = quiet, *, afresh: bool = False) -> None:
         """Wait until all servers answer. Raises `ClusterError`."""
+        if afresh:
+            raise cannot_start_afresh(self)
         for _ in polls(READY, 2):
             if (status := self.status()).healthy:
                 return

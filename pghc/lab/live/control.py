@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 
 from pghc.app.writers.choosing import NAMES
 from pghc.cluster.connections import is_unanswered
-from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.faults.actions import ACTIONS, act
 from pghc.cluster.interface import Backend, Breakable, loss_notes
 from pghc.cluster.lost_data import LostForGood
@@ -67,7 +66,7 @@ def hello(backend: Backend) -> dict[str, Any]:
         "coasts": coasts(),
         "servers": [[node.name, node.region, node.role] for node in backend.topology.nodes if node.role != "api"],
         "breakable": isinstance(backend, Breakable),
-        "afresh": isinstance(backend, Embedded),
+        "afresh": backend.can_start_afresh,
         "writers": list(NAMES),
         "sayings": {
             name: [_portable_command(saying.command, backend), saying.python] for name, saying in SAYINGS.items()
@@ -172,11 +171,11 @@ class Control:
         progress("")
         does, parameters = self._orders[name]
         error = None
-        notes: object = []
+        notes = []
         try:
-            result = does(*(progress if each == "progress" else given[each] for each in parameters))
+            does(*(progress if each == "progress" else given[each] for each in parameters))
             if name not in ("run", "stop"):  # the page's log does not show these
-                notes = result if name == "heal" else loss_notes(self._backend)
+                notes = loss_notes(self._backend)
         except PghcError as trouble:
             error = self._for_the_page(name, trouble)
         except Exception as trouble:
@@ -188,7 +187,7 @@ class Control:
 
     def _for_the_page(self, name: str, trouble: PghcError) -> str:
         """The error's sentences, with a button as the remedy where the page has one."""
-        if isinstance(trouble, LostForGood) and isinstance(self._backend, Embedded):
+        if isinstance(trouble, LostForGood) and self._backend.can_start_afresh:
             return f'{trouble.what}. Press "Start afresh".'
         if is_unanswered(trouble):
             return f"{trouble.node} does not answer. Look at its state on the map, repair it, and try again."
@@ -199,11 +198,11 @@ class Control:
     def _run(self, _writer: str, clients: int, seconds: int) -> None:
         self._runs.run(clients, seconds, self.think_seconds)
 
-    def _heal(self, progress: Progress) -> list[str]:
-        """Repair all servers and links, and return which writes may be gone. Raises `LostForGood`."""
+    def _heal(self, progress: Progress) -> None:
+        """Repair all servers and links. Raises `LostForGood`."""
         if isinstance(self._backend, Breakable):  # after the orders for links that were given before
             self._links.submit(self._backend.heal_links).result()
-        return repair(self._backend, progress)
+        repair(self._backend, progress)
 
     def _start_afresh(self, progress: Progress) -> None:
         self._runs.end()

@@ -8,9 +8,12 @@ import pytest
 from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.embedded.deployment import tail
 from pghc.cluster.failover.promotion import TooFarBehind
+from pghc.cluster.kubernetes.clusters import Clusters
+from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.lost_data import GONE, LostForGood, for_good, is_database
 from pghc.cluster.repair import repair
 from pghc.cluster.topology_files import load
+from pghc.errors import BadInput
 
 DATABASES = [node.name for node in load().nodes if is_database(node)]
 
@@ -49,3 +52,10 @@ def test_the_end_of_a_log_keeps_javas_error_and_drops_its_stack_trace():
     frames = "\tat org.apache.zookeeper.server.quorum.QuorumPeer.start(QuorumPeer.java:1136)\n" * 20
     log = f"java.io.IOException: No snapshot found\n{frames}\t... 4 more\n"
     assert tail(log).strip() == "java.io.IOException: No snapshot found"
+
+
+@pytest.mark.parametrize("backend", [Kind, Clusters])
+def test_a_backend_that_cannot_start_afresh_says_so_and_touches_nothing(backend):
+    assert not backend.can_start_afresh
+    with pytest.raises(BadInput, match="cannot start afresh in one step, nothing was deleted"):
+        repair(object.__new__(backend), print, afresh=True)  # any other step would miss an attribute

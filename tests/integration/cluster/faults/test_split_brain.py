@@ -9,6 +9,7 @@ from pghc import Lab
 from pghc.cli.cluster import rebuild
 from pghc.cluster.failover import promotion
 from pghc.cluster.faults.injection import Faults
+from pghc.cluster.interface import loss_notes
 from pghc.cluster.repair import repair
 from pghc.errors import BadInput
 from pghc.host import quiet
@@ -29,8 +30,13 @@ def test_both_primaries_accept_writes_and_the_end_keeps_only_those_of_the_new_on
     check_split_brain(lab, capsys)
 
 
+def notes_of_repair(backend):
+    repair(backend, quiet)
+    return loss_notes(backend)
+
+
 REPAIRS = {
-    "pghc up": lambda lab: print(*repair(lab.backend, quiet)),
+    "pghc up": lambda lab: print(*notes_of_repair(lab.backend)),
     "repair": Lab.repair,
     "reset": Lab.reset,
     "restore": Lab.restore,
@@ -74,9 +80,9 @@ def test_a_promotion_that_was_interrupted_before_its_term_has_cost_nothing_also_
         patch.setattr(promotion, "_succeed", Mock(side_effect=KeyboardInterrupt))
         with pytest.raises(KeyboardInterrupt):
             cluster.promote(US)
-    assert repair(cluster, quiet) == []
+    assert notes_of_repair(cluster) == []
     cluster.promote(US)
-    assert repair(cluster, quiet) == []
+    assert notes_of_repair(cluster) == []
 
 
 def test_the_promotion_after_a_kill_says_at_once_which_writes_are_missing(lab, cluster, capsys):
@@ -100,7 +106,7 @@ def test_the_command_that_rebuilds_the_second_primary_says_which_writes_are_gone
 def test_a_fenced_primary_is_no_second_one_and_its_repair_loses_nothing(lab, cluster):
     with lab.faults.promote(US):
         assert cluster.status().second_primaries == []
-        assert repair(cluster, lambda _: None) == []
+        assert notes_of_repair(cluster) == []
 
 
 def test_a_region_is_not_split_twice(lab):

@@ -20,6 +20,7 @@ class Idle:
     """A backend that cannot inject faults."""
 
     name = "idle"
+    can_start_afresh = False
 
     @property
     def topology(self) -> Topology:

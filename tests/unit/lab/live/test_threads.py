@@ -161,7 +161,7 @@ def test_a_run_is_reserved_once_and_until_its_last_event() -> None:
 
 def test_an_order_is_ignored_while_the_same_one_is_carried_out_and_not_afterwards() -> None:
     may_end, stream = threading.Event(), Stream()
-    backend = SimpleNamespace(topology=load(), up=Mock(side_effect=lambda _progress: may_end.wait(60)))
+    backend = SimpleNamespace(topology=load(), up=Mock(side_effect=lambda _progress, afresh: may_end.wait(60)))
     with closing(Control(backend, stream, Mock())) as asked:
         asked.do({"do": "heal"})
         asked.do({"do": "heal"})
