@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from subprocess import Popen
+from subprocess import DEVNULL, Popen
 from urllib.parse import urlsplit
 
 import httpx
@@ -71,6 +71,16 @@ def test_ctrl_c_saves_first_even_if_it_is_pressed_twice(chromium, running_cluste
         lab.send_signal(signal.SIGINT)
         assert "Not saved:" not in last_words(page, lab)
         assert "opened last" in file.read_text()
+
+
+@pytest.mark.parametrize("has_terminal", [True, False])
+def test_ctrl_c_ends_the_kernels_before_the_lab(chromium, running_cluster, tmp_path, file, terminal, has_terminal):
+    with (
+        running_lab(running_cluster, tmp_path, stdin=terminal if has_terminal else DEVNULL) as (lab, address),
+        editing(chromium, address, file) as page,
+    ):
+        lab.send_signal(signal.SIGINT)
+        assert "Parent appears to have exited" not in last_words(page, lab)
 
 
 def test_shut_down_names_a_notebook_that_cannot_be_saved_and_waits_for_it(chromium, running_cluster, tmp_path, file):
