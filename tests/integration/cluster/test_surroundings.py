@@ -86,6 +86,8 @@ def test_a_cluster_lives_amid_nasty_variables_and_in_a_directory_of_any_name(pla
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may become another user")
 def test_a_container_user_without_a_name_or_a_home_has_a_cluster(place: Path) -> None:
     """As in a container that was started with ``--user 12345``, or on OpenShift."""
+    if subprocess.run(["test", "-x", sys.executable], user=12345, check=False).returncode:
+        pytest.skip(f"only root can run {sys.executable}: make .venv with a Python outside root's home")
     place.chmod(0o777)
     (place / "topology.toml").write_text(TOPOLOGY)
     nobody = {"HOME": "/", "TMPDIR": str(place), "PGHC_DIR": "", "XDG_CACHE_HOME": "", "XDG_STATE_HOME": ""}
