@@ -161,7 +161,7 @@ def trim_chain(
 
 
 def _record_beginning(primaries: Primaries, first_kept: int) -> None:
-    with committing_on_all(primaries):
+    with committing_on_all(primaries, UNCHANGED):
         for db in primaries.values():
             [(begins,)] = query(db, f"select greatest({BEGINNING}, %s)", first_kept)
             query(db, statement_to_begin_at(begins))

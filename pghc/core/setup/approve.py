@@ -91,7 +91,7 @@ def record_setup(
                 )
             for primary in catalogs:
                 _keep_entries(primary)
-            with committing_on_all(primaries):
+            with committing_on_all(primaries, NOT_APPROVED):
                 for primary, record in records.items():
                     query(primary.db, record.as_statement(), prepare=False)
                     if primary.approval.begins is None:
@@ -104,20 +104,21 @@ def record_setup(
 
 
 @contextmanager
-def committing_on_all(primaries: Mapping[str, Connection]) -> Iterator[None]:
-    """Surrounds statements that only the owner of ``chain`` may run. They commit once all primaries have run them."""
+def committing_on_all(primaries: Mapping[str, Connection], outcome: str) -> Iterator[None]:
+    """Surrounds statements that only the owner of ``chain`` may run. They commit once all primaries have run them.
+
+    ``outcome``: the sentence of a refusal that says what was written.
+    """
     with ExitStack() as stack:
         for node_id, db in primaries.items():
             if db.info.transaction_status != TransactionStatus.IDLE:
-                raise SetupError(
-                    f"The connection to {node_id} is in a transaction. Nothing was committed. Give an idle one."
-                )
+                raise SetupError(f"The connection to {node_id} is in a transaction. {outcome}. Give an idle one.")
             stack.enter_context(db.transaction())
             query(db, FLUSH_AT_COMMIT)
             owns = "select pg_has_role(relowner, 'usage') from pg_class where oid = 'public.chain'::regclass"
             if query(db, owns).fetchone() != (True,):
                 what = f"{node_id}: this role does not own the table chain"
-                raise SetupError(f"{what}. Nothing was committed. Connect as its owner, or as a superuser.")
+                raise SetupError(f"{what}. {outcome}. Connect as its owner, or as a superuser.")
         yield
 
 
@@ -156,7 +157,7 @@ def _keep_entries(primary: PrimaryCatalog) -> None:
     _, *statements = chain_trigger(KEEP_TRIGGER, "chain_keep")
     while True:  # until the caller's timeout shuts the connection
         try:
-            with committing_on_all({primary.node: primary.db}):
+            with committing_on_all({primary.node: primary.db}, NOT_APPROVED):
                 query(primary.db, "; ".join([f"set local lock_timeout = {LOCK_MILLISECONDS}", *statements]))
         except psycopg.errors.LockNotAvailable:
             time.sleep(LOCK_MILLISECONDS / 1000)
