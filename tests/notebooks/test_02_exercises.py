@@ -40,7 +40,7 @@ def test_a_red_result_has_the_table_the_expected_entry_and_the_answers_statement
 def test_a_red_result_shows_a_template_string_as_sql(exercise):
     answer = """def append(connection, node_id): connection.execute(t"insert into chain values (1, {node_id}, 'x')")"""
     said = exercise.answer("append", answer)
-    assert "insert into chain values (1, 'us-east', 'x')" in said
+    assert """execute("insert into chain values (1, {node_id}, 'x')", ['us-east'])""" in said
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from string.templatelib import Template
 
 from pghc.course.checking.checker import Wrong, WrongWithSteps
 
@@ -44,6 +45,27 @@ def as_written(name: str, /, *args: object, **kwargs: object) -> str:
     """A call in Python's syntax, with the values of its arguments."""
     arguments = [*map(brief, args), *(f"{keyword}={brief(value)}" for keyword, value in kwargs.items())]
     return f"{name}({', '.join(arguments)})"
+
+
+def as_typed(template: Template) -> tuple[str, list[object]]:
+    """The text of a t-string with its braces, and their values.
+
+    With its values filled in, a statement that takes no parameters, such as ``set``, would look right.
+    """
+    text, values = "", []
+    for part in template:
+        if isinstance(part, str):
+            text += part
+        elif isinstance(part.value, Template):
+            inner, inner_values = as_typed(part.value)
+            text += inner
+            values += inner_values
+        else:
+            conversion = f"!{part.conversion}" if part.conversion else ""
+            spec = f":{part.format_spec}" if part.format_spec else ""
+            text += f"{{{part.expression}{conversion}{spec}}}"
+            values.append(part.value)
+    return text, values
 
 
 def brief(value: object) -> str:

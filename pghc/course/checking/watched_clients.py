@@ -24,7 +24,7 @@ from psycopg import OperationalError, sql
 from pghc.app.zookeeper.client import KazooThreads
 from pghc.cluster.connections import Connection
 from pghc.course.checking.faults import Interruption
-from pghc.course.checking.steps import CaseStep, as_written, brief
+from pghc.course.checking.steps import CaseStep, as_typed, as_written, brief
 from pghc.host.postgres_connections import closing_on_failure
 from pghc.lab.database import Database
 from pghc.lab.shared_connections import close_between_statements
@@ -455,10 +455,14 @@ class _WatchedCursor(psycopg.Cursor[Any]):
         self._pass_on(super().executemany, query, params_seq, options)
 
     def _pass_on[T](self, method: Callable[..., T], query: Any, params: Any, options: dict[str, Any]) -> T:
-        text = sql.as_string(query, self) if isinstance(query, sql.Composable | Template) else query
+        text = query.as_string(self) if isinstance(query, sql.Composable) else query
+        values = [] if params is None else [params]
+        if isinstance(query, Template):
+            text, inserted = as_typed(query)
+            values = [inserted, *values] if inserted else values
         if isinstance(text, str):
             text = " ".join(text.split())
-        call = as_written(method.__name__, text) if params is None else as_written(method.__name__, text, params)
+        call = as_written(method.__name__, text, *values)
         return cast(_WatchedConnection, self.connection).pass_on(call, partial(method, query, params, **options))
 
 
