@@ -48,7 +48,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no
                 raise pickle.PicklingError(f"a lazy import fails: {error}") from error
         if isinstance(value, _CACHED) and value.__module__ in _copied_modules():
             return _cached, (value.__wrapped__, value.cache_parameters())
-        if isinstance(value, sentinel) and value.__module__ in _copied_modules():
+        if isinstance(value, sentinel) and value.__module__ == "__main__":  # that of a file could exist twice there
             return partial(sentinel, repr=repr(value)), (value.__name__,)
         if _is_only_a_name(value):
             raise pickle.PicklingError(f"{value!r} exists only in this process")
