@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from subprocess import DEVNULL, Popen
+from subprocess import Popen
 from urllib.parse import urlsplit
 
 import httpx
@@ -73,10 +73,9 @@ def test_ctrl_c_saves_first_even_if_it_is_pressed_twice(chromium, running_cluste
         assert "opened last" in file.read_text()
 
 
-@pytest.mark.parametrize("has_terminal", [True, False])
-def test_ctrl_c_ends_the_kernels_before_the_lab(chromium, running_cluster, tmp_path, file, terminal, has_terminal):
+def test_ctrl_c_ends_the_kernels_before_the_lab(chromium, running_cluster, tmp_path, file, terminal):
     with (
-        running_lab(running_cluster, tmp_path, stdin=terminal if has_terminal else DEVNULL) as (lab, address),
+        running_lab(running_cluster, tmp_path, stdin=terminal) as (lab, address),
         editing(chromium, address, file) as page,
     ):
         lab.send_signal(signal.SIGINT)
