@@ -7,6 +7,7 @@ Names in camel case are in pghc/course/jupyter/config/labextensions/pghc/extensi
 import json
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import nbformat
@@ -25,6 +26,7 @@ from tests.browser.test_student import (
     write_notebook,
 )
 from tests.helpers.plain_jupyter import plain_server
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.timeout(900)  # the first start of JupyterLab compiles it
 
@@ -41,7 +43,12 @@ def root(tmp_path_factory) -> Path:
 
 @pytest.fixture(scope="module")
 def lab(root, tmp_path_factory) -> Iterator[str]:
-    home = tmp_path_factory.mktemp("home")
+    with plain_lab(root, tmp_path_factory.mktemp("home")) as address:
+        yield address
+
+
+@contextmanager
+def plain_lab(root: Path, home: Path) -> Iterator[str]:
     (home / "labconfig").mkdir()
     no_news = {"@jupyterlab/apputils-extension:notification": {"fetchNews": "false"}}
     (home / "labconfig/default_setting_overrides.json").write_text(json.dumps(no_news))
@@ -165,6 +172,15 @@ def test_a_letter_after_a_click_on_plus_is_a_shortcut(page, show):
     expect(page.locator(".jp-Cell")).to_have_count(3)
 
 
+def test_a_click_below_the_last_cell_adds_one_without_editing_it(page, show):
+    """The part of editNewCell for the footer"""
+    show(nbformat.v4.new_markdown_cell("A question"))
+    page.get_by_text("Click to add a cell").click()
+    expect(page.locator(".jp-Cell.jp-CodeCell.jp-mod-active")).to_have_count(1)
+    page.keyboard.type("b")
+    expect(page.locator(".jp-Cell")).to_have_count(3)
+
+
 def test_a_widget_of_an_ended_kernel_hides_the_text_of_its_output(page, show):
     """pghc.course.jupyter.reopening.drop_dead_widgets"""
     forms = {VIEW: {"model_id": "gone", "version_major": 2, "version_minor": 0}, "text/plain": "the choice"}
@@ -177,7 +193,9 @@ def test_a_reload_leaves_the_students_cell(page, show):
     """rememberPlace"""
     show(*(f"# cell {number}" for number in range(5)))
     page.locator(".cm-content", has_text="# cell 2").click()
+    assert page.evaluate(f"{NOTEBOOK}.activeCellIndex") == 2
     page.evaluate(f"{FILE}.revert()")
+    page.wait_for_timeout(2000)
     assert page.evaluate(f"{NOTEBOOK}.activeCellIndex") != 2
 
 
@@ -206,7 +224,7 @@ def test_a_cell_is_skipped_while_the_kernel_starts(page, lab, file):
 
 
 def test_a_file_that_is_renamed_during_a_save_is_called_saved(editor, text_file):
-    """saveLateChanges"""
+    """The part of saveLateChanges for a renaming"""
     write = hold_an_autosave(editor)
     editor.evaluate(f"{FILE}.rename('moved.txt')")
     write.continue_()
@@ -215,7 +233,7 @@ def test_a_file_that_is_renamed_during_a_save_is_called_saved(editor, text_file)
 
 
 def test_an_autosave_overwrites_a_later_save(editor, text_file):
-    """saveOneAtATime"""
+    """saveOneAtATime, and the part of saveLateChanges for an overwritten save"""
     write = hold_an_autosave(editor)
     editor.keyboard.insert_text(" second")
     editor.keyboard.press("ControlOrMeta+s")
@@ -276,11 +294,11 @@ def test_a_typed_space_answers_a_dialog_that_has_opened_by_itself(editor, text_f
 
 def test_overwrite_keeps_no_copy(editor, text_file, root):
     """nameVersionInSaves, and pghc.course.jupyter.saving"""
-    text_file.write_text("of another tab")
+    text_file.write_text("the only copy")
     editor.keyboard.press("ControlOrMeta+s")
     file_changed(editor).get_by_role("button", name="Overwrite").click()
     wait_until_called_saved(editor)
-    assert [each for each in root.rglob("*.txt") if each.read_text() == "of another tab"] == []
+    assert [each for each in root.rglob("*") if each.is_file() and b"the only copy" in each.read_bytes()] == []
 
 
 def test_an_old_tab_stays_outdated_when_the_student_returns_to_it(editor, text_file):
@@ -293,10 +311,21 @@ def test_an_old_tab_stays_outdated_when_the_student_returns_to_it(editor, text_f
     expect(editor.locator(".cm-content")).to_have_text("start first")
 
 
-def test_shut_down_saves_nothing(editor, text_file):
+def test_closing_the_browsers_tab_saves_nothing(editor, text_file):
+    """draftOf, and pghc.course.jupyter.saving.KeepingFiles.save_draft"""
+    editor.on("dialog", lambda question: question.accept())
+    with editor.expect_event("close"):
+        editor.close(run_before_unload=True)
+    assert not eventually(lambda: "first" in text_file.read_text(), 3)
+
+
+def test_shut_down_saves_nothing(page, tmp_path):
     """saveWhenLabStops, and pghc.course.jupyter.stopping"""
-    editor.route("**/api/shutdown*", lambda _: None)  # the other tests need the server
-    choose(editor, "File", "Shut Down")
-    with editor.expect_request("**/api/shutdown*"):
-        editor.locator(".jp-Dialog button", has_text="Shut Down").click()
-    assert text_file.read_text() == "start"
+    (tmp_path / "mine.txt").write_text("start")
+    with plain_lab(tmp_path, tmp_path) as address:
+        page.goto(address_of("mine.txt", address))
+        type_at_the_end(page, " first")
+        choose(page, "File", "Shut Down")
+        page.locator(".jp-Dialog button", has_text="Shut Down").click()
+        wait_until(page, "the server has ended", lambda: not any(tmp_path.glob("jpserver-*.json")))
+    assert (tmp_path / "mine.txt").read_text() == "start"

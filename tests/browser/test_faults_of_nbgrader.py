@@ -1,9 +1,11 @@
-"""Each fault that pghc/course/marking/ works around, shown in an nbgrader without our code.
+"""Each fault for which pghc/course/marking/ replaces a part of nbgrader, shown in an nbgrader without our code.
 
 If a test fails after an upgrade, nbgrader may have cured that fault. Then try to delete what its docstring names.
 """
 
+import csv
 import shutil
+import sqlite3
 import subprocess
 from contextlib import closing
 from urllib.parse import quote
@@ -114,13 +116,14 @@ def test_the_page_turns_a_wrong_number_into_the_nearest_valid_one(client, grade,
 
 def test_the_page_says_nothing_about_a_failed_save(page):
     """manual_marks.js"""
-    before = page.inner_text("body")
+    before, alerts = page.inner_text("body"), []
+    page.on("dialog", lambda alert: (alerts.append(alert), alert.dismiss()))
     page.route("**/api/grade/*", lambda route: route.abort())
     with page.expect_event("requestfailed"):
         enter(page, MARK, "0.5")
     page.wait_for_timeout(1000)
     expect(page.locator(MARK)).to_have_value("0.5")
-    assert page.inner_text("body") == before
+    assert (page.inner_text("body"), alerts) == (before, [])
 
 
 def test_an_old_tab_overwrites_a_newer_mark(client, grade, page):
@@ -176,3 +179,53 @@ def test_brackets_in_the_path_of_a_course_hide_its_assignments(tmp_path):
         write_answer(tmp_path / name / "source/work", "The solution.")
         nbgrader(tmp_path / name, "generate_assignment", "work")
         assert (tmp_path / name / "release/work/work.ipynb").exists() == is_found
+
+
+@pytest.fixture
+def copy(course, tmp_path):
+    return shutil.copytree(course, tmp_path / "course")
+
+
+def test_a_configuration_with_an_error_is_ignored(copy):
+    """TRAITLETS_APPLICATION_RAISE_CONFIG_FILE_ERROR in nbgrader_program"""
+    (copy / "nbgrader_config.py").write_text("1 / 0")
+    assert nbgrader(copy, "export") == 0
+
+
+def test_a_cell_with_damaged_metadata_stops_the_marking_of_later_students(copy):
+    """cell_metadata.RestoreMetadata"""
+    for student in ("bo", "cy"):
+        shutil.copytree(copy / "release/work", copy / "submitted" / student / "work")
+    notebook = nbformat.read(damaged := copy / "submitted/bo/work/work.ipynb", 4)
+    del notebook.cells[0].metadata.nbgrader["schema_version"]
+    nbformat.write(notebook, damaged)
+    nbgrader(copy, "autograde", "work")
+    assert not (copy / "autograded/cy").exists()
+    assert nbgrader(copy, "autograde", "work", "--student=cy") == 0
+
+
+def test_marking_again_asks_for_the_mark_of_an_unchanged_answer(copy):
+    """nbgrader_steps.SaveMarks"""
+    with closing(sqlite3.connect(copy / "gradebook.db", autocommit=True)) as gradebook:
+        gradebook.execute("update grade set manual_score = 1, needs_manual_grade = 0")
+        assert nbgrader(copy, "autograde", "work", "--force") == 0
+        assert gradebook.execute("select manual_score, needs_manual_grade from grade").fetchall() == [(1, 1)]
+
+
+def test_an_answer_that_nobody_has_marked_is_exported_with_no_points(copy):
+    """nbgrader_steps.ExportMarked"""
+    with closing(sqlite3.connect(copy / "gradebook.db", autocommit=True)) as gradebook:
+        gradebook.execute("update grade set manual_score = null, needs_manual_grade = 1")
+    assert nbgrader(copy, "export") == 0
+    [row] = csv.DictReader((copy / "grades.csv").read_text().splitlines())
+    assert float(row["score"]) == 0
+
+
+def test_the_validate_button_runs_in_the_servers_only_thread():
+    """One of the two reasons for validate_button. The other is that it must follow our rules of marking"""
+    code = """
+import inspect
+from nbgrader.server_extensions.validate_assignment.handlers import ValidateAssignmentHandler as Handler
+print(inspect.iscoroutinefunction(inspect.unwrap(Handler.post)))
+"""
+    assert subprocess.check_output([PYTHON, "-c", code], text=True, timeout=600) == "False\n"
