@@ -59,7 +59,15 @@ def up(
         raise BadInput(f"servers on the backend {cluster.name} always flush to disk", "Leave --no-durable out.")
     start_cluster(cluster, afresh=afresh)
     now = cluster.status_after_start() if isinstance(cluster, Embedded) else cluster.status()
-    raise typer.Exit(2 if put_status(now, json) else 0)
+    code = put_status(now, json)
+    tell_losses(cluster)  # last, so that the table does not hide them
+    raise typer.Exit(2 if code else 0)
+
+
+def tell_losses(backend: Backend) -> None:
+    """After `start_cluster`, say which writes its repair may have cost."""
+    for line in loss_notes(backend):
+        terminal.note(line, style="yellow")
 
 
 def start_cluster(backend: Backend, *, afresh: bool = False) -> None:
@@ -73,10 +81,9 @@ def start_cluster(backend: Backend, *, afresh: bool = False) -> None:
     # Only an embedded cluster is known to be new. Of a kind cluster, up.sh itself removes what is unfinished
     new = backend.name == "embedded" and not before.running and not Path(before.directory).exists()
     try:
-        with terminal.steps("starting the cluster") as progress:
+        with terminal.steps("repairing the cluster" if before.running else "starting the cluster") as progress:
             repair(backend, progress, afresh=afresh)
-        news = getattr(backend, "news", ())  # about the chain of an older version's cluster
-        for line in (*loss_notes(backend), *news):
+        for line in getattr(backend, "news", ()):  # about the chain of an older version's cluster
             terminal.note(line, style="")
     except BaseException:
         if interrupts.code and not before.running:
@@ -98,6 +105,7 @@ def start_even_if_broken(backend: Backend) -> bool:
             raise
         terminal.put_error(error)
         return False
+    tell_losses(backend)
     return True
 
 
@@ -192,13 +200,12 @@ def put_status(now: Status, json: bool) -> int:
 
 
 def status_table(now: Status) -> Table:
-    """A table with each server's present role, state, port and process id."""
+    """A table with each server's state, port and process id."""
     regions = tuple(dict.fromkeys(node.region for node in now.nodes))
-    servers = terminal.table("server", "role", "state", "port", "pid", "")
+    servers = terminal.table("server", "state", "port", "pid", "")
     for node in now.nodes:
         servers.add_row(
             Text(node.name, terminal.colour(node.name, regions)),
-            node.role,
             Text(node.state, STATES[node.state]),
             str(node.port or ""),
             str(node.pid or ""),

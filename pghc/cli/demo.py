@@ -20,7 +20,7 @@ from rich.text import Text
 from pghc.app.histories.verdict import HistoryVerdict
 from pghc.app.postgres.reader import Primary
 from pghc.cli import interrupts, terminal
-from pghc.cli.cluster import start_cluster
+from pghc.cli.cluster import start_cluster, tell_losses
 from pghc.cli.runs import run_with_bar
 from pghc.cli.terminal import colour, rows_table
 from pghc.cluster.embedded.backend import Embedded
@@ -76,6 +76,7 @@ def demo(
         story = _Story(backend, terminal.out, pace=0 if fast or not terminal.out.is_terminal else 1)
         story.opening()
         start_cluster(backend)
+        tell_losses(backend)
         is_shown = story.tell()
     finally:
         with interrupts.held(), terminal.bar("stopping the cluster"):

@@ -92,10 +92,13 @@ def _ask_postgres(node: Node, view: View, seconds: float) -> str:
         kept = connection.execute(_KEPT, (KEPT << 20,)).fetchall()
     detail = f"{row[0]} of {row[1]} subscriptions at work" if row else ""
     by_hand = [f"changed by hand: {drift.summary(changed)}"] if changed else []
-    return "; ".join([detail, *by_hand, *(_describe_lagging_slot(*each) for each in kept)])
+    promoted = [] if view.topology.region(node.region).primary == node.name else ["now the primary"]
+    return "; ".join([*promoted, detail, *by_hand, *(_describe_lagging_slot(*each) for each in kept)])
 
 
-_AT_WORK = f"select count(pid), count(distinct subid) from pg_stat_subscription join {SUBSCRIPTIONS} s on s.oid = subid"
+#: A worker that only tries to connect has a pid too, but has received nothing.
+_AT_WORK = f"""select count(received_lsn), count(distinct subid)
+               from pg_stat_subscription join {SUBSCRIPTIONS} s on s.oid = subid"""
 _KEPT = """select slot_name, wal_status = 'lost', (pg_current_wal_lsn() - restart_lsn)::bigint >> 20
            from pg_replication_slots where (wal_status = 'lost' or pg_current_wal_lsn() - restart_lsn > %s)
            and (database is null or database = current_database())

@@ -126,7 +126,7 @@ class Ledger:
     def add(self, fault: OpenFault) -> None:
         fault.began = time.time()
         try:
-            write_whole(self._made_folder() / f"{fault.name}.json", json.dumps(asdict(fault)).encode())
+            write_whole(self._made_folder() / f"{fault.name}.json", json.dumps(asdict(fault)).encode(), 0o600)
         except OSError:
             self._unwritten[fault.name] = fault
         self.note(JournalEntry(fault.pid, str(fault), fault.servers))

@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import quote
 
 from pghc.course.copies import kept_versions, student_copy
-from pghc.course.copies.lesson_files import NO_ANSWER, originals
+from pghc.course.copies.lesson_files import is_unanswered, originals
 from pghc.course.copies.notebook_files import BeyondLimit, read_json
 from pghc.errors import BadInput
 
@@ -270,7 +270,7 @@ def _read(path: Path) -> _SavedNotebook:
 
 def _is_written_answer(cell: Mapping[str, Any]) -> bool:
     is_answer = cell["cell_type"] == "markdown" and cell.get("metadata", {}).get("nbgrader", {}).get("solution")
-    return bool(is_answer) and "".join(cell["source"]).strip() not in ("", NO_ANSWER)
+    return bool(is_answer) and not is_unanswered({"source": "".join(cell["source"])})
 
 
 def _progress_in(original: _SavedNotebook, saved: Sequence[_SavedNotebook]) -> _LessonProgress:
