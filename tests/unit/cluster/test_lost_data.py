@@ -1,13 +1,14 @@
 """Which losses no repair undoes, and how a server's log appears in an error."""
 
 from dataclasses import replace
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
 from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.embedded.deployment import tail
 from pghc.cluster.failover.promotion import TooFarBehind
+from pghc.cluster.interface import NodeStatus
 from pghc.cluster.kubernetes.clusters import Clusters
 from pghc.cluster.kubernetes.kind import Kind
 from pghc.cluster.lost_data import GONE, LostForGood, for_good, is_database
@@ -46,6 +47,19 @@ def test_if_all_primaries_are_lost_and_all_replicas_too_far_behind_no_replica_is
     with pytest.raises(LostForGood, match=r"no replica has all entries.*--afresh"):
         repair(backend, print)
     backend.rebuild.assert_not_called()
+
+
+@pytest.mark.parametrize(("lack", "remedy"), [("", "starts again what is missing"), (GONE, "replaces what is lost")])
+def test_the_status_promises_a_replacement_only_if_a_server_has_lost_its_data(monkeypatch, lack, remedy):
+    node = load().node("us-east-primary")
+    known = {"name": node.name, "primary": node.name, "pid": None, "lack": lack}
+    monkeypatch.setattr(
+        "pghc.cluster.embedded.backend.processes", Mock(memory=lambda _: 0, memory_of_trees=lambda _: {})
+    )
+    backend = MagicMock(topology=load(), _lost_for_good=lambda _: None)
+    backend._supervisor.ask.return_value = [known]
+    backend._node_status.return_value = NodeStatus(node.name, node.region, node.role, "stopped", False)
+    assert Embedded._status(backend, 1).remedy.startswith(f"`pghc up` {remedy}")
 
 
 def test_the_end_of_a_log_keeps_javas_error_and_drops_its_stack_trace():

@@ -13,10 +13,13 @@ from unittest.mock import Mock, patch
 import pytest
 from psycopg import OperationalError
 
+from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.interface import Breakable
+from pghc.cluster.kubernetes.kind import Kind
+from pghc.cluster.lost_data import LostForGood
 from pghc.cluster.topology_files import load
 from pghc.errors import BadInput, ClusterError
-from pghc.lab.live.control import Control
+from pghc.lab.live.control import Control, hello
 from pghc.lab.live.events import Stream, field
 from pghc.lab.live.observer import Observer
 from pghc.lab.live.outage import Outage
@@ -114,6 +117,19 @@ def test_a_failed_connection_is_reported_without_the_text_of_the_database_driver
         until("the order has ended", lambda: stream.last == 2)
     _, did = json.loads(b"[" + stream.since(0)[1] + b"]")
     assert field(did, "error").startswith("us-east-primary does not answer. Look at its state")
+
+
+@pytest.mark.parametrize(("kind", "remedy"), [(Embedded, 'Press "Start afresh".'), (Kind, "Run a command.")])
+def test_the_page_offers_to_start_afresh_only_where_the_backend_can(monkeypatch, kind, remedy):
+    monkeypatch.setattr("pghc.lab.live.control._portable_command", lambda command, _: command)
+    stream, up = Stream(), Mock(side_effect=LostForGood("the chain is lost for good", "Run a command."))
+    backend = SimpleNamespace(topology=load(), up=up, can_start_afresh=kind.can_start_afresh)
+    assert hello(backend)["afresh"] == (kind is Embedded)
+    with closing(Control(backend, stream, Mock())) as asked:
+        asked.do({"do": "heal"})
+        until("the order has ended", lambda: stream.last == 2)
+    _, did = json.loads(b"[" + stream.since(0)[1] + b"]")
+    assert field(did, "error") == f"the chain is lost for good. {remedy}"
 
 
 @pytest.mark.parametrize(
