@@ -1,15 +1,17 @@
-"""An output to a descriptor, a closed folder or a missing folder loses neither the user's data nor the new data."""
+"""An output to a descriptor, a closed folder or a missing folder loses no data, and nor does a file of our own."""
 
 import errno
 import os
 import stat
 import tempfile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from pghc.errors import BadInput
 from pghc.host.output_files import replacing
+from pghc.host.whole_files import write_whole
 
 
 @pytest.fixture(autouse=True)
@@ -72,3 +74,23 @@ def test_a_file_is_kept_if_the_receipts_cannot_be_searched(tmp_path, monkeypatch
 def test_other_users_cannot_list_the_receipts(tmp_path):
     write(tmp_path / "out")
     assert stat.S_IMODE(Path(os.environ["XDG_STATE_HOME"], "pghc-outputs").stat().st_mode) == 0o700
+
+
+def test_a_file_of_our_own_has_all_its_content_when_it_gets_its_name(tmp_path, monkeypatch):
+    seen = []
+    monkeypatch.setattr(Path, "replace", lambda draft, _: seen.append(draft.read_bytes()))
+    write_whole(tmp_path / "record", b"new")
+    assert seen == [b"new"]
+
+
+def test_an_interruption_leaves_a_file_of_our_own_as_it_was_and_no_draft(tmp_path, monkeypatch):
+    write_whole(tmp_path / "record", b"old")
+    monkeypatch.setattr(Path, "replace", Mock(side_effect=KeyboardInterrupt))
+    with pytest.raises(KeyboardInterrupt):
+        write_whole(tmp_path / "record", b"new")
+    assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("record", "old")]
+
+
+def test_others_can_read_a_file_of_our_own_by_default(tmp_path):
+    write_whole(tmp_path / "record", b"new")
+    assert stat.S_IMODE((tmp_path / "record").stat().st_mode) == 0o644
