@@ -88,6 +88,19 @@ def test_a_written_answer_begins_a_lesson_in_which_no_cell_has_run(copy):
     assert "**Continue with [02" in opened(copy)
 
 
+def test_an_answer_that_was_only_emptied_begins_no_lesson(copy):
+    [path] = copy.glob("*/02-*.ipynb")
+    path.write_text(path.read_text().replace(NO_ANSWER, " ", 1))
+    assert "You have not begun" in opened(copy)
+
+
+def test_a_written_answer_counts_although_a_fresh_copy_of_its_lesson_is_newer(copy):
+    [path] = copy.glob("*/02-*.ipynb")
+    (copy / "mine.ipynb").write_text(path.read_text().replace(NO_ANSWER, "It forks.", 1))
+    os.utime(path, (path.stat().st_mtime + 60,) * 2)
+    assert "**Continue with [02 · The hash chain](mine.ipynb)" in opened(copy)
+
+
 def test_after_the_last_lesson_comes_an_earlier_one_that_is_open(copy):
     last = max(originals().glob("*/*.ipynb")).name.partition("-")[0]
     work(copy, last, *[GREEN] * 9)

@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 SENDER = """
-import functools, sys
+import dataclasses, functools, sys
 from pghc.lab.notebook.pickling import pickled
 
 @functools.lru_cache(maxsize=99)
@@ -41,6 +41,11 @@ def test_a_sentinel_is_one_object_wherever_the_copied_code_uses_it():
     assert (
         python(receiver, python(SENDER.format("(is_missing, MISSING)")).stdout).stdout == b"True True False <missing>\n"
     )
+
+
+def test_a_sentinel_of_a_library_stays_the_one_of_that_library():
+    receiver = "import dataclasses, pickle, sys; print(pickle.load(sys.stdin.buffer) is dataclasses.MISSING)"
+    assert python(receiver, python(SENDER.format("dataclasses.MISSING")).stdout).stdout == b"True\n"
 
 
 def test_another_object_that_pickle_would_send_only_by_its_name_is_refused():
