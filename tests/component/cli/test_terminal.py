@@ -156,15 +156,6 @@ def test_no_value_of_a_table_is_cut_however_narrow_the_terminal(width: int) -> N
     assert all(len(line) <= max(width, 48) for line in said.splitlines())
 
 
-def test_the_status_shows_the_present_role_of_a_server_whose_name_says_another():
-    promoted = NodeStatus("us-east-replica-1", "us-east", "primary", "running", True)
-    console = Console(width=80, file=StringIO())
-    put_table(status_table(Status("embedded", "/", True, [promoted], [])), console)
-    head, row = map(str.split, console.file.getvalue().splitlines())
-    assert head[:3] == ["server", "role", "state"]
-    assert row == ["us-east-replica-1", "primary", "running"]
-
-
 def test_the_status_of_the_default_cluster_fits_80_columns() -> None:
     details = {"primary": "2 of 2 subscriptions at work", "replica": "reads its primary's log", "zookeeper": "leader"}
     nodes = [

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from pghc.app.postgres.reader import Reader
 from pghc.cluster.embedded.backend import Embedded
 from pghc.cluster.faults.injection import Faults
 from pghc.cluster.lost_data import GONE, LostForGood
@@ -17,6 +18,7 @@ from tests.helpers.appending import check_nothing_lost
 from tests.helpers.clusters import embedded, near, now
 from tests.helpers.commands import call, output_of
 from tests.helpers.replacing import data_of
+from tests.helpers.waiting import until
 
 US, EU, AP = "us-east", "eu-west", "ap-south"
 
@@ -156,3 +158,13 @@ def test_a_region_is_copied_even_if_all_other_primaries_are_lost_too(lossy: Embe
         Lab.attach(lossy.directory).reset()
     assert lossy.status().healthy
     assert lab.run("causal", clients=1, seconds=1).verdict
+
+
+@pytest.mark.exhaustive("a further fault")
+def test_a_subscription_that_only_tries_to_connect_is_not_at_work(small: Embedded) -> None:
+    worker = "select pid from pg_stat_subscription where subname = 'from_ap_south' and pid is not null"
+    with Faults(small).pause(f"{AP}-primary"), Reader(small.view(US), f"{US}-primary", admin=True) as primary:
+        [(before,)] = primary.rows(worker)
+        primary.rows("select pg_terminate_backend(%s)", before)
+        until("another worker waits for an answer", lambda: primary.rows(worker) not in ([], [(before,)]))
+        assert now(small, f"{US}-primary").detail == "1 of 2 subscriptions at work"

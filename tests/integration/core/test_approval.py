@@ -315,7 +315,7 @@ def test_an_approval_that_is_refused_changes_no_record(operator, app, stack):
         (primaries | {AP: stack.enter_context(app(AP))}, "ap-south: this role does not own the table chain"),
         (primaries | {AP: busy}, "ap-south is in a transaction"),
     ]:
-        with pytest.raises(SetupError, match=words):
+        with pytest.raises(SetupError, match=f"{words}.*No approval was written"):
             approve_setup(given)
     assert records(operator) == before
 

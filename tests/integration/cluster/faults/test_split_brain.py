@@ -106,6 +106,8 @@ def test_the_command_that_rebuilds_the_second_primary_says_which_writes_are_gone
 def test_a_fenced_primary_is_no_second_one_and_its_repair_loses_nothing(lab, cluster):
     with lab.faults.promote(US):
         assert cluster.status().second_primaries == []
+        promoted = [node.name for node in cluster.status().nodes if node.detail.startswith("now the primary")]
+        assert promoted == [cluster.view(US).primary()]
         assert notes_of_repair(cluster) == []
 
 
