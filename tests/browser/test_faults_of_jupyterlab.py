@@ -265,7 +265,7 @@ def test_closing_with_save_drops_what_is_typed_during_that_save(editor, text_fil
 def test_one_slow_save_delays_the_next_autosave(editor, text_file):
     """saveTypingOnTime"""
     write = hold_an_autosave(editor)
-    editor.clock.fast_forward(AUTOSAVE_MS)
+    editor.clock.fast_forward(AUTOSAVE_MS // 3)  # too short for another autosave to begin
     write.continue_()
     wait_until_called_saved(editor)
     editor.keyboard.insert_text(" second")
