@@ -100,7 +100,6 @@ async def begin(topology: Topology, directory: Path, processes: Children, wan: W
             "heartbeat-interval": 250,
             "election-timeout": 2500,
             "logger": "zap",
-            "unsafe-no-fsync": "true",  # as the lab's own servers run
         }
         argv = [str(shutil.which("etcd")), *(f"--{option}={value}" for option, value in options.items())]
         processes.start(Command(argv, directory, {"PATH": os.defpath}), directory / f"{name}.log")

@@ -272,9 +272,9 @@ class Bench:
 
 @contextmanager
 def own_cluster(topology: Topology) -> Iterator[Embedded]:
-    """A running cluster that is deleted at the end."""
+    """A running cluster that is deleted at the end. It flushes each commit to disk, as etcd does."""
     with tempfile.TemporaryDirectory(prefix="pghc-bench-") as directory:
-        backend = Embedded(directory, topology, owner=True, durable=False)
+        backend = Embedded(directory, topology, owner=True, durable=True)
         try:
             backend.up()
             yield backend

@@ -259,7 +259,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="Transactions per latency. A round takes about 13 s.")
     parser.add_argument("--seconds", type=float, default=10, help="Length of each measurement of a rate.")
     parser.add_argument("--warm-up", type=float, default=4, help="Seconds of load before each such measurement.")
-    parser.add_argument("--durable", action="store_true", help="Run Postgres and ZooKeeper with fsync.")
+    parser.add_argument("--durable", action=argparse.BooleanOptionalAction, default=True, help="Flush each commit.")
     parser.add_argument("--topology", help="Regions and delays, such as benchmarks/five-regions.toml.")
     arguments = parser.parse_args()
     if not 1 <= arguments.rounds <= 100:
