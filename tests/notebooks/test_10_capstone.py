@@ -239,13 +239,13 @@ def test_a_typical_mistake_is_red_in_its_stage(lesson: Lesson, code: str, stage:
 
 
 #: Each writer files the entry before its own, so the very first append is cheaper than all others.
-HELPING = """
+CHEAP_FIRST_APPEND = """
 import json
 from contextlib import suppress
 from kazoo.exceptions import BadVersionError, NodeExistsError
 from pghc import link
 
-def last_entry(connection):
+def last_number(connection):
     return connection.execute("select coalesce(max(zk_id), 0) from chain").fetchone()
 
 def append(connection, zk, node_id, request_id):
@@ -266,7 +266,7 @@ def append(connection, zk, node_id, request_id):
         with suppress(BadVersionError):
             zk.set("/head", json.dumps(mine).encode(), stat.version)
             break
-    for n in range(last_entry(connection)[0] + 1, mine["number"] + 1):
+    for n in range(last_number(connection)[0] + 1, mine["number"] + 1):
         entry = mine if n == mine["number"] else json.loads(zk.get(f"/entry-{n}")[0])
         connection.execute("insert into chain values (%s, %s, %s)", [n, entry["node"], entry["hash"]])
     return mine["number"]
@@ -275,5 +275,5 @@ def append(connection, zk, node_id, request_id):
 
 @pytest.mark.exhaustive("a further right answer, whose check takes a minute")
 def test_a_writer_whose_first_append_is_cheaper_than_the_others_has_a_constant_cost(exercise):
-    result = exercise.output_of(f"{HELPING}\nchecks.independent_writer(lab, append)")
+    result = exercise.output_of(f"{CHEAP_FIRST_APPEND}\nchecks.independent_writer(lab, append)")
     assert result.startswith("GREEN"), result
