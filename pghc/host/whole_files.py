@@ -1,4 +1,4 @@
-"""Writes a file of our own that no reader sees half written. For one that a user names, see `output_files`."""
+"""Replaces PGHC's own files atomically. `output_files` writes the files that users name."""
 
 import tempfile
 from pathlib import Path

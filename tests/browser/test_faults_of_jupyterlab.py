@@ -1,4 +1,4 @@
-"""Each fault that our extension works around, shown in a JupyterLab without the extension.
+"""The main faults that our extension works around, shown in a JupyterLab without the extension.
 
 If a test fails after an upgrade, JupyterLab may have cured that fault. Then try to delete what its docstring names.
 Names in camel case are in pghc/course/jupyter/config/labextensions/pghc/extension.js.
@@ -210,7 +210,7 @@ def test_a_cell_is_skipped_while_the_kernel_starts(page, lab, file):
         "**/api/sessions?*", lambda route: held.append(route) if route.request.method == "POST" else route.fallback()
     )
     page.goto(address_of(file.name, lab))
-    wait_until(page, "a kernel is asked for", lambda: held)
+    wait_until(page, "the page requests a kernel", lambda: held)
     page.locator(".cm-content", has_text="early").click()
     page.keyboard.press("Shift+Enter")
     held[0].continue_()

@@ -198,7 +198,7 @@ class _CourseProgress:
         begun = [(each.file.saved_at, place) for place, each in enumerate(lessons) if each.file and each.is_begun]
         _, last = max(begun, default=(0, 0))
         unsolved = [each for each in lessons[last:] + lessons[:last] if each.file and not each.is_solved]
-        # The project builds on several lessons, so it comes last until it is begun
+        # The project builds on several lessons, so suggest it last until the student has started it
         return sorted(unsolved, key=lambda each: each.title.startswith(PROJECT) and not each.is_begun)
 
 

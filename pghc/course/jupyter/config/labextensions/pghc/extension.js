@@ -1,5 +1,5 @@
 // What the lessons need of JupyterLab, where it has no setting. There is no build step.
-// tests/browser/test_faults_of_jupyterlab.py shows each fault that this works around, and fails once it is gone.
+// tests/browser/test_faults_of_jupyterlab.py shows the main faults that this works around, and fails once one is gone.
 
 (() => {
   const START_PAGE = /(^|\/)README(\.[^/]+)?\.md$/;
